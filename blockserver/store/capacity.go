@@ -382,11 +382,10 @@ func (s *Store) RoomFor(r *PutRequest, size int) (room uint64, isRefusing bool) 
 	defer s.endOperation()
 	isRefusing = true
 	for _, d := range s.disks {
-		why := d.resolvePurpose(r.purpose())
-		if d.checkUsable() != nil || d.full[why].Load() {
+		if d.checkUsable() != nil || d.checkRoom(r.purpose(), 0) != nil {
 			continue
 		}
-		left := d.roomFor(why)
+		left := d.roomFor(d.resolvePurpose(r.purpose()))
 		room += left - left%uint64(max(size, 1))
 		isRefusing = false
 	}

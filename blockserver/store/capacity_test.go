@@ -100,11 +100,17 @@ func testMarks(t *testing.T, keys atrest.Keys) {
 			if _, err := f.store.Touch(t.Context(), h, version(9)); err != nil || f.store.CheckRoom(h) != nil {
 				t.Fatalf("a touch on a full disk: %v, %v", err, f.store.CheckRoom(h))
 			}
+			if _, isRefusing := f.store.RoomFor(&store.PutRequest{Ordered: true}, f.size); !isRefusing {
+				t.Fatal("a full disk offers space for orders")
+			}
 			f.deleteBlocks(25)
 			if !f.isFull() || f.put(false) != protocol.Full {
 				t.Fatal("a client's block was taken above the low mark")
 			}
 			f.deleteBlocks(12)
+			if room, isRefusing := f.store.RoomFor(&store.PutRequest{Ordered: true}, f.size); isRefusing || room == 0 {
+				t.Fatal("the freed space is not offered for orders")
+			}
 			if f.isFull() || f.put(false) != 0 || f.put(true) != 0 {
 				t.Fatal("below the low mark the disk still is full")
 			}

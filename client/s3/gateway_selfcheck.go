@@ -26,6 +26,8 @@ const (
 	surveyWait, passMemory = 150 * time.Millisecond, 12 * time.Second
 	// surveyTimeout bounds one probe.
 	surveyTimeout = rpc.DialTimeout + time.Second
+	// failureMemory is how long a failed survey counts against the network.
+	failureMemory = 5 * time.Minute
 	// skewMemory is how long a request that was refused for its time counts against the gateway's clock.
 	skewMemory = 5 * time.Minute
 	// signedMemory is how long after a successful signed request such a refusal is blamed on the client.
@@ -122,9 +124,9 @@ func (c *selfCheck) findFault(ctx context.Context, status *pb.ClusterStatus, sen
 	return nil
 }
 
-// explainSilence blames the network only once a survey has failed. Until then, the probes may just be slow.
+// explainSilence blames the network only if a recent survey has failed. Otherwise the probes may just be slow.
 func (c *selfCheck) explainSilence() error {
-	if last := c.lastFinished(); last == nil || last.hasPassed() {
+	if last := c.lastFinished(); last == nil || last.hasPassed() || time.Since(last.began) > failureMemory {
 		return refuse("ServiceUnavailable", "this gateway is still waiting for most blockservers to respond; try again in a few seconds")
 	}
 	return refuse("ServiceUnavailable",
