@@ -55,6 +55,8 @@ type soak struct {
 	*site
 	begin, end time.Time
 	periods    []period
+	// rotted is when the test has damaged files. Their alert then lasts for hours.
+	rotted time.Time
 }
 
 func TestSoak(t *testing.T) {
@@ -93,6 +95,7 @@ func TestSoak(t *testing.T) {
 	s.runAt(1, period{Name: "upgrade"}, func() { s.upgrade(users) })
 	s.runAt(4, period{Name: "finalize, bit rot in a backup, and encrypt"}, func() {
 		s.finalize()
+		s.rotted = time.Now()
 		s.rotBackup() // The manifests on the old disks are not encrypted.
 		s.encrypt()
 		s.startReplicator()

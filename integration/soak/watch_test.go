@@ -137,7 +137,8 @@ func (w *watcher) checkAlerts(s *soak) {
 			s.Errorf("%s fires, although the cluster should survive each outage", l.Name)
 		}
 		for _, at := range l.points {
-			if !slices.ContainsFunc(s.periods, func(p period) bool { return p.isOutage && p.covers(at) }) {
+			isRot := l.labels["alertname"] == "AshlarBitRot" && at.time.After(s.rotted)
+			if !isRot && !slices.ContainsFunc(s.periods, func(p period) bool { return p.isOutage && p.covers(at) }) {
 				s.Errorf("%s fires after %v, without an outage", l.Name, at.time.Sub(s.begin).Round(time.Second))
 				break
 			}
