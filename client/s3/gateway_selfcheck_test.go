@@ -88,6 +88,10 @@ func TestSelfCheck(t *testing.T) {
 				}
 				time.Sleep(2 * surveyTimeout)
 			}
+			time.Sleep(failureMemory)
+			if err := check.explainSilence(); !strings.Contains(err.Error(), "still waiting") {
+				t.Errorf("%q: an old survey still counts: %v", c.hosts, err)
+			}
 		})
 	}
 }
