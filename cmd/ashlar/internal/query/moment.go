@@ -68,5 +68,21 @@ func (m Moment) Resolve(ctx context.Context, c *client.Client, bucket string) (c
 	return found, err
 }
 
+// NameExactly returns a word with which a later command gets the same state, which a time such as 90m would not. found is
+// the result of Resolve, and matters only for a date.
+func (m Moment) NameExactly(found client.Moment) string {
+	t, isOfVersions := dated.Parse(found.Version)
+	switch {
+	case m.Date.IsZero():
+		return cmp.Or(m.Snapshot, m.Version.String())
+	case isOfVersions:
+		return t.String()
+	case found.Incomplete != "":
+		// With the log version, the later command would not say that changes may be missing.
+		return dated.Time{Second: found.Time.Unix(), AcceptsIncomplete: true}.String()
+	}
+	return found.Version.String()
+}
+
 // ImportedNote is what commands and pages say about a client.Moment with Imported.
 const ImportedNote = "imported versions count from their dates in the source; versions that the source had deleted before the import are unknown"

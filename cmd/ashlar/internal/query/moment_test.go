@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/dated"
 )
 
 func TestParseMoment(t *testing.T) {
@@ -29,6 +30,33 @@ func TestParseMoment(t *testing.T) {
 	for _, text := range []string{"", "0.0", "0", "0s", "-2h", "90", "14:05", "2026-02-30", "0001-01-01T00:00:00Z", "last monday"} {
 		if got, err := ParseMoment(text, at(20, 0, 0)); err == nil {
 			t.Errorf("%q is %+v", text, got)
+		}
+	}
+}
+
+func TestNameExactly(t *testing.T) {
+	date, version := time.Date(2026, 1, 31, 14, 5, 9, 0, time.UTC), client.Version{Generation: 1, Counter: 4711}
+	ofVersions := dated.Time{Second: date.Unix()}
+	for _, c := range []struct {
+		input string
+		found client.Moment
+		want  Moment
+	}{
+		{"monday", client.Moment{}, Moment{Snapshot: "monday"}},
+		{"1.4711", client.Moment{}, Moment{Version: version}},
+		{"90m", client.Moment{Version: version, Time: date}, Moment{Version: version}},
+		{"90m", client.Moment{Version: ofVersions.Version(), Time: date}, Moment{Date: date}},
+		{"incomplete:90m", client.Moment{Version: version, Time: date, Incomplete: "recovered"}, Moment{Date: date, AcceptsIncomplete: true}},
+	} {
+		first, err := ParseMoment(c.input, date.Add(90*time.Minute))
+		if err != nil {
+			t.Fatal(err)
+		}
+		word := first.NameExactly(c.found)
+		got, err := ParseMoment(word, date.AddDate(0, 0, 1))
+		got.Date = got.Date.UTC()
+		if err != nil || got != c.want {
+			t.Errorf("%s is repeated as %s, which means %+v, %v; want %+v", c.input, word, got, err, c.want)
 		}
 	}
 }

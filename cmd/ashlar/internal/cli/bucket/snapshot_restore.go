@@ -17,7 +17,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/carry"
-	"github.com/ashlar/ashlar/internal/dated"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -78,14 +77,9 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 		return f.preview(ctx, a, c, o, at, m.Found().Time)
 	}
 	out := report.Restored{Bucket: o.Bucket, Prefix: o.Below(), Version: at.String(), Snapshot: m.Snapshot, Incomplete: m.Found().Incomplete}
-	goal, again := cmp.Or(out.Snapshot, "version "+out.Version), cmp.Or(out.Snapshot, out.Version)
+	goal := cmp.Or(out.Snapshot, "version "+out.Version)
 	if when := m.Found().Time; !when.IsZero() {
 		goal, out.UnixMs = text.Time(when.Local())+" ("+text.Age(time.Since(when))+" ago)", when.UnixMilli()
-	}
-	if t, ok := dated.Parse(at); ok {
-		again = t.String()
-	} else if out.Incomplete != "" {
-		again = dated.Time{Second: m.Found().Time.Unix(), AcceptsIncomplete: true}.String()
 	}
 	if !f.noUndo {
 		if out.Undo, err = query.NameUndo(ctx, c, o.Bucket); err != nil {
@@ -130,10 +124,8 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 		if job.Copy.Lapsed {
 			ended = "has ended early, because a part of that moment was deleted meanwhile"
 		}
-		// The suggested command names the exact restore point, because a relative time would resolve to a different one
-		// in the next run.
 		return protocol.Errorf(protocol.Canceled, "the job %s %s, with %s; `ashlar snapshot restore %s %s` with the same flags restores the rest",
-			j.Name, ended, restoredText(out), text.SafeName(o.String()), again)
+			j.Name, ended, restoredText(out), text.SafeName(o.String()), m.NameExactly(m.Found()))
 	}
 	isSpare = out.Failed+out.Kept == 0
 	if err := printRestored(a, out, goal); err != nil {
