@@ -43,6 +43,7 @@ func TestLifecycleCommands(t *testing.T) {
 	expect("lifecycle dry-run docs - --in 5d --totals -o json", rules, `{"rule":"soon","action":"object","count":1,"bytes":5}]}`)
 	expect("lifecycle pause", "", "paused lifecycle")
 	expect("lifecycle set docs -", rules, "docs has no trash")
+	expect("lifecycle dry-run docs", "", "docs has no trash")
 	expect("lifecycle set docs -", run("lifecycle show docs -o json", ""), "past enabled prefix=logs/ expire-on=2001-01-01 soon enabled prefix=tmp/ expire-after=3d")
 	wait.Until(t, "the job waits", func() bool { return strings.Contains(run("job list", ""), "`ashlar lifecycle resume`") })
 	run("bucket set docs --trash 7d", "")

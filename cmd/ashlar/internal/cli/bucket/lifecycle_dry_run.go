@@ -42,10 +42,10 @@ func lifecycleDryRunCommand(a *app.App) *cobra.Command {
 			}
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 				ctx, bucket := cmd.Context(), cmdutil.BucketArgument(args)
-				if rules == nil {
-					cmdutil.WarnUnlessEmpty(a, apply.ReadHidingWarning(ctx, c, bucket))
-				} else {
+				if rules != nil {
 					noteEffects(ctx, a, c, bucket, *rules)
+				} else if stored, err := c.Lifecycle(ctx, bucket); err == nil { // The preview reports an error.
+					noteEffects(ctx, a, c, bucket, stored)
 				}
 				return printExpiries(a, c.PreviewLifecycle(ctx, bucket, rules, int(days)), onlyTotals)
 			})

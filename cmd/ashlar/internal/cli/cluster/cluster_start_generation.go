@@ -83,6 +83,9 @@ func startGeneration(ctx context.Context, a *app.App, named string, q admin.Star
 		a.Screen.Notef("ashlar: warning: %s did not respond, and may have a newer backup of the metadata. New backups replace it, "+
 			"so fetch it before you start them: `ashlar rebuild found --data FOLDER` (docs/recover/restore.md)", text.Count(uint64(g.UncheckedNodes), "blockserver"))
 	}
+	// The metadata cannot tell a client's change before the snapshot from one after the rollback.
+	a.Screen.Notef("ashlar: warning: if clients have written since the rollback, Ashlar cannot tell which period was lost. " +
+		"For a time in that period, `--at` and `ashlar snapshot restore` then show the state at its start, without a warning")
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(g)
 	}

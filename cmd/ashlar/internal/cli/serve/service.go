@@ -143,7 +143,8 @@ func (s *roleService) setUp(ctx context.Context) error {
 		return app.WithHint(err, "the server runs with this line, but its next start may not; remove the cause, and run the line again")
 	}
 	if keepsWaiting {
-		return protocol.Errorf(protocol.Unavailable, "%s has its settings, starts at boot, and keeps trying, but %w", s.unit, err)
+		waits := protocol.Errorf(protocol.Unavailable, "%s has its settings, starts at boot, and keeps trying, but %w", s.unit, err)
+		return app.WithHint(waits, "`ashlar doctor` on this machine names the next step")
 	}
 	return s.report(ctx)
 }
