@@ -73,6 +73,29 @@ func measureSeconds(work func()) float64 {
 	return time.Since(begun).Seconds()
 }
 
+// TestLoneRequestsBesideMinIO reports what one request after another costs a hard disk.
+func TestLoneRequestsBesideMinIO(t *testing.T) {
+	const count = 200
+	tier.Need(t, tier.Release)
+	for name, command := range map[string][]string{"Ashlar": {ashlar, "minio"}, "MinIO": {otherstores.FindProgram(t, "minio")}} {
+		t.Run(name, func(t *testing.T) {
+			d := harddisk.New(t)
+			_, c := startAsMinIO(t, command, d.Dir)
+			measure := func(method, prefix string, kib int) {
+				syscall.Sync()
+				before := d.Counts()
+				sendEach(t, c, method, prefix, count, 1, randomBytes(kib<<10))
+				got := d.Counts().Since(before)
+				t.Logf("%s of %d KiB: %.1f flushes, %v", method, kib, float64(got.Flushes)/count, got.Busy/count)
+			}
+			measure(http.MethodPut, "tiny", 1)
+			measure(http.MethodPut, "small", 16)
+			measure(http.MethodPut, "medium", 256)
+			measure(http.MethodDelete, "small", 0)
+		})
+	}
+}
+
 // TestTwelveDisksBesideMinIO reports how long many uploads take on hard disks. Run it alone.
 func TestTwelveDisksBesideMinIO(t *testing.T) {
 	// At a quarter of the real speed, two cores keep up with the disks.
