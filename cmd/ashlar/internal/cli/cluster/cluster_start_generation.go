@@ -16,8 +16,8 @@ import (
 // generationHelp is the help text for starting a new recovery generation. It explains the consequences that an operator
 // accepts with --yes.
 const generationHelp = "Run start-generation after the metadata was rolled back to an earlier state, for example from a\n" +
-	"snapshot of the machines. It starts a new generation of versions, so that the cluster ignores\n" +
-	"versions from before:\n\n" +
+	"snapshot of the machines, and before clients write again. It starts a new generation of versions,\n" +
+	"so that the cluster ignores versions from before:\n\n" +
 	"- Uploads that are running start again.\n" +
 	"- Every blockserver lists all its files. Until then clients can read its older copies, but the\n" +
 	"  cluster does not count on them.\n" +
@@ -84,8 +84,8 @@ func startGeneration(ctx context.Context, a *app.App, named string, q admin.Star
 			"so fetch it before you start them: `ashlar rebuild found --data FOLDER` (docs/recover/restore.md)", text.Count(uint64(g.UncheckedNodes), "blockserver"))
 	}
 	// The metadata cannot tell a client's change before the snapshot from one after the rollback.
-	a.Screen.Notef("ashlar: warning: if clients have written since the rollback, Ashlar cannot tell which period was lost. " +
-		"For a time in that period, `--at` and `ashlar snapshot restore` then show the state at its start, without a warning")
+	a.Screen.Notef("ashlar: warning: if clients have changed a bucket with versions or a trash since the rollback, Ashlar cannot tell " +
+		"which period was lost. For a time in that period, `--at` and `ashlar snapshot restore` then use the state at its start")
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(g)
 	}
