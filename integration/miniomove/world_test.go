@@ -149,8 +149,11 @@ func (w *world) observeSettings(endpoint string) map[string]string {
 	for _, bucket := range []string{"plain", "versioned", "suspended", "locked"} {
 		for _, setting := range []string{"versioning", "object-lock", "lifecycle", "tagging"} {
 			call := "GET /" + bucket + "?" + setting
-			if got := w.send(endpoint, rootKey, call); got.Status == http.StatusOK {
+			switch got := w.send(endpoint, rootKey, call); {
+			case got.Status == http.StatusOK:
 				facts[call] = fmt.Sprint(slices.Sorted(slices.Values(settingValue.FindAllString(string(got.Body), -1))))
+			case got.Status >= http.StatusInternalServerError:
+				w.t.Fatalf("%s at %s: %d %s", call, endpoint, got.Status, got.Body)
 			}
 		}
 	}

@@ -125,6 +125,8 @@ func (s *Server) Restart() {
 	check(s.t, p.Start())
 	s.process = p
 	s.Await("minio/admin/v3/list-canned-policies")
+	// The newest release fails this check while it still loads the settings of its buckets.
+	s.Await("minio/health/cluster/read")
 }
 
 // Await waits until a GET of target succeeds. After a start, MinIO responds before it has loaded its users.
