@@ -48,8 +48,8 @@ func TestRunSixProcesses(t *testing.T) {
 	}
 	cmd := exec.CommandContext(ctx, "bash", "-ec", "exec >log 2>&1\n"+regexp.MustCompile(`127\.0\.0\.1:74\d\d`).ReplaceAllStringFunc(commands, free))
 	cmd.Dir = t.TempDir()
-	// A metaserver without flags for its ports listens on these.
-	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"),
+	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"), "XDG_CONFIG_HOME="+filepath.Join(cmd.Dir, "config"),
+		// A metaserver without flags for its ports listens on these.
 		"ASHLAR_METASERVER_CLIENT_LISTEN="+free("127.0.0.1:7400"),
 		"ASHLAR_METASERVER_RAFT_LISTEN="+free("127.0.0.1:7410"),
 		"ASHLAR_METASERVER_ADMIN_LISTEN="+free("127.0.0.1:7430"))

@@ -75,8 +75,7 @@ func (m *Member) Start(flags ...string) error {
 	line := slices.Concat(m.machineCommand(), []string{m.binary}, m.args, m.begin, m.more, flags)
 	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Stdout, cmd.Stderr = log, log
-	// A server records its start in the configuration folder.
-	cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+m.logPath()+".config")
+	cmd.Env = m.environment()
 	EndWithTest(cmd)
 	if err := cmd.Start(); err != nil {
 		_ = log.Close()
@@ -106,7 +105,14 @@ func (m *Member) Upgrade(binary string) error {
 // Command prepares binary to run on the machine and the data folder of a stopped server.
 func (m *Member) Command(ctx context.Context, binary string) *exec.Cmd {
 	line := slices.Concat(m.machineCommand(), []string{binary}, m.args)
-	return exec.CommandContext(ctx, line[0], line[1:]...)
+	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
+	cmd.Env = m.environment()
+	return cmd
+}
+
+// environment names a configuration folder of its own, because a server records its start there.
+func (m *Member) environment() []string {
+	return append(os.Environ(), "XDG_CONFIG_HOME="+m.logPath()+".config")
 }
 
 func (m *Member) machineCommand() []string {

@@ -91,7 +91,7 @@ func (j *joined) wantRefused(flags, says string) {
 func (j *joined) readRefusal(flags string) string {
 	j.t.Helper()
 	line := strings.NewReplacer("DIR", "web", "HOST", j.hosts["web"].Address).Replace(j.line) + flags
-	out, err := j.command(j.hosts["web"].EnterCommand(), line).CombinedOutput()
+	out, err := j.command(j.hosts["web"], line).CombinedOutput()
 	if err == nil {
 		j.t.Fatalf("%s must fail: %s", line, out)
 	}

@@ -95,11 +95,6 @@ func (o *own) start(name, line string) (kill func()) {
 	return kill
 }
 
-// try runs commands as an operator who has a configuration folder.
-func (o *own) try(script string) (string, error) {
-	return o.run("export XDG_CONFIG_HOME=" + o.dir + "/config\n" + script)
-}
-
 func (o *own) must(script string) string {
 	o.t.Helper()
 	out, err := o.try(script)
@@ -164,7 +159,7 @@ func TestOwnAuthority(t *testing.T) {
 	line := joinToken.ReplaceAllLiteralString(o.lines["blockserver"], created)
 	first := strings.NewReplacer("DIR", "block2", "HOST", o.hosts["block2"].Address).Replace(line)
 	until := first + " >>block2.log 2>&1 & until [ -s block2/ashlar-tls.pem ]; do sleep 0.1; done; kill $!; wait $!"
-	if out, err := o.command(o.hosts["block2"].EnterCommand(), until).CombinedOutput(); err != nil {
+	if out, err := o.command(o.hosts["block2"], until).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	line, _, _ = strings.Cut(line, " --token")

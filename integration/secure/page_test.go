@@ -76,17 +76,22 @@ func (p *page) script(heading string) string {
 	return script
 }
 
-func (p *page) command(enter []string, script string) *exec.Cmd {
-	line := append(enter, "bash", "-ec", script)
+// command runs a script on a machine, or as the operator if on is nil. Each has its own configuration folder. Servers look
+// there for records of their address, and tests in other processes use the same addresses.
+func (p *page) command(on *machines.Machine, script string) *exec.Cmd {
+	line, config := []string{"bash", "-ec", script}, filepath.Join(p.dir, "config")
+	if on != nil {
+		line, config = append(on.EnterCommand(), line...), config+"-"+on.Name
+	}
 	cmd := exec.CommandContext(p.ctx, line[0], line[1:]...)
 	cmd.Dir = p.dir
-	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"))
+	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"), "XDG_CONFIG_HOME="+config)
 	cluster.EndWithTest(cmd)
 	return cmd
 }
 
-// run runs commands to their end.
-func (p *page) run(script string) (string, error) {
+// try runs commands as the operator, to their end.
+func (p *page) try(script string) (string, error) {
 	out, err := p.command(nil, script).CombinedOutput()
 	return string(out), err
 }
@@ -94,7 +99,7 @@ func (p *page) run(script string) (string, error) {
 // serve starts a server on its machine and stops it with the test. kill ends it before, without a warning.
 func (p *page) serve(name string, on *machines.Machine, command string) (kill func()) {
 	p.t.Helper()
-	cmd := p.command(on.EnterCommand(), "exec "+command)
+	cmd := p.command(on, "exec "+command)
 	var log bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &log, &log
 	if err := cmd.Start(); err != nil {
@@ -125,7 +130,7 @@ func TestPage(t *testing.T) {
 	ctx := begin(t)
 	hosts, addresses := map[string]*machines.Machine{}, map[string]string{}
 	p := openPage(t, ctx, "../../docs/reference/own-ca.md", hosts, addresses)
-	if out, err := p.run(p.script("Make certificates")); err != nil {
+	if out, err := p.try(p.script("Make certificates")); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	commands := prompt.FindAllStringSubmatch(p.section("Start the servers"), -1)
@@ -144,7 +149,7 @@ func TestPage(t *testing.T) {
 		}
 	})
 	wait.Within(t, ctx, "a cluster that is well", func() bool {
-		out, err := p.run(settings + "ashlar status")
+		out, err := p.try(settings + "ashlar status")
 		last = out
 		select {
 		case server := <-p.ended:
@@ -154,23 +159,23 @@ func TestPage(t *testing.T) {
 		}
 		return err == nil && strings.HasPrefix(out, "All is well: 3 metaservers and 3 blockservers respond")
 	})
-	if out, err := p.run(use); err != nil {
+	if out, err := p.try(use); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	if out, err := p.run(settings + "ashlar get docs/ca.pem back.pem && cmp ca.pem back.pem && ashlar disk list && ashlar cluster backup metadata 2>&1 && ashlar verify"); err != nil {
+	if out, err := p.try(settings + "ashlar get docs/ca.pem back.pem && cmp ca.pem back.pem && ashlar disk list && ashlar cluster backup metadata 2>&1 && ashlar verify"); err != nil {
 		t.Errorf("%v: %s", err, out)
 	} else if strings.Contains(out, "join again") {
 		t.Errorf("the certificates of this cluster are not in the metadata, so nobody has to join again: %s", out)
 	}
 	curl := prompt.FindStringSubmatch("x" + p.section("Use the cluster")[strings.Index(p.section("Use the cluster"), "\n$ curl")+1:])
-	if out, err := p.run(strings.Replace(curl[2], "curl ", "curl -sSf ", 1)); err != nil {
+	if out, err := p.try(strings.Replace(curl[2], "curl ", "curl -sSf ", 1)); err != nil {
 		t.Errorf("%s: %v: %s", curl[2], err, out)
 	}
 
 	// Who has no certificate, or one of another role, is told so.
 	issue, _, _ := strings.Cut(p.script("Make certificates"), "issue meta1")
 	_, issue, _ = strings.Cut(issue, "\n")
-	if out, err := p.run(issue + "issue program client"); err != nil {
+	if out, err := p.try(issue + "issue program client"); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	for name, c := range map[string]struct{ script, says string }{
@@ -178,7 +183,7 @@ func TestPage(t *testing.T) {
 		"nobody":                   {settings + "unset ASHLAR_TLS_CERT ASHLAR_TLS_KEY ASHLAR_TLS_CA; ashlar ls docs", "speaks TLS only"},
 		"half of the settings":     {settings + "unset ASHLAR_TLS_KEY; ashlar ls docs", "missing: --tls-key"},
 	} {
-		if out, err := p.run(c.script); err == nil || !strings.Contains(out, c.says) {
+		if out, err := p.try(c.script); err == nil || !strings.Contains(out, c.says) {
 			t.Errorf("%s: %v: %s", name, err, out)
 		}
 	}
@@ -186,7 +191,7 @@ func TestPage(t *testing.T) {
 	ask, _, _ := strings.Cut(curl[2], "https://")
 	counted := ""
 	for _, name := range []string{"meta1", "meta2", "meta3"} {
-		out, err := p.run(ask + "-sSf https://" + hosts[name].Address + ":7430/metrics")
+		out, err := p.try(ask + "-sSf https://" + hosts[name].Address + ":7430/metrics")
 		if err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
