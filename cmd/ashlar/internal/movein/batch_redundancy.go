@@ -88,6 +88,8 @@ func (r *run) describeLack(status *pb.ClusterStatus) string {
 		return "the upgrade is not finalized"
 	case int(status.GetRedundancy()) < r.verifier.copies:
 		return fmt.Sprintf("the replication factor is below %d", r.verifier.copies)
+	case !status.GetAtRiskIsListed() && status.GetLostBlocks() > 0:
+		return "the cluster has lost " + text.Count(status.GetLostBlocks(), "block")
 	case !status.GetAtRiskIsListed():
 		return "the cluster is checking its copies"
 	}
