@@ -125,8 +125,13 @@ func (s *Server) Restart() {
 	check(s.t, p.Start())
 	s.process = p
 	s.Await("minio/admin/v3/list-canned-policies")
-	// The newest release fails this check while it still loads the settings of its buckets.
-	s.Await("minio/health/cluster/read")
+	wait.Until(s.t, "MinIO is healthy", s.isHealthy)
+}
+
+// isHealthy is false while the newest release loads the settings of its buckets. That of 2023 refuses a signed request.
+func (s *Server) isHealthy() bool {
+	response, err := httpClient.Get(s.URL + "/minio/health/cluster/read")
+	return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK
 }
 
 // Await waits until a GET of target succeeds. After a start, MinIO responds before it has loaded its users.
