@@ -262,19 +262,28 @@ func TestFreeOnTheWayChecksCopiesAgainAfterAKill(t *testing.T) {
 	w := newFullWorld(t, fullVolume(2))
 	w.chooseFreeing()
 	originals := w.findLeft("*/part.1")
+	sample := w.sampleFirstOriginal()
 	w.killServerAt("unlinkat", originals...)
-	w.damageLargeBlocks()
+	w.damageBlocksWith(sample)
 	w.startBlocked("store/0000", "fails the verification")
 	if left := w.findLeft("*/part.1"); !slices.Equal(left, originals) {
 		t.Errorf("%s must stay", originals)
 	}
 }
 
-func (w *world) damageLargeBlocks() {
+// sampleFirstOriginal returns some bytes of the first object that is not freed. With two drives, each has all of them.
+func (w *world) sampleFirstOriginal() string {
+	content, err := os.ReadFile(w.findLeft("*/part.1")[0])
+	must(w.t, err)
+	return string(content[1000:1032])
+}
+
+// damageBlocksWith spares other objects. The move compares several at once, and reports the first bad copy that it meets.
+func (w *world) damageBlocksWith(sample string) {
 	for _, path := range w.find("_ashlar/blocks/data/*/*/*") {
 		content, err := os.ReadFile(path)
 		must(w.t, err)
-		if len(content) > 1<<20 {
+		if strings.Contains(string(content), sample) {
 			content[len(content)/2] ^= 1
 			must(w.t, os.WriteFile(path, content, 0o600))
 		}
@@ -284,8 +293,9 @@ func (w *world) damageLargeBlocks() {
 func TestFreeOnTheWayReportsABadCopyOfAHalfDeletedOriginal(t *testing.T) {
 	w := newFullWorld(t, fullVolume(2))
 	w.chooseFreeing()
+	sample := w.sampleFirstOriginal()
 	w.killServerAt("unlinkat", w.findLeft("xl.meta")...)
-	w.damageLargeBlocks()
+	w.damageBlocksWith(sample)
 	originals := w.findLeft("*/part.1")
 	w.startBlocked("its original is damaged too", "keep-")
 	if !slices.Equal(w.findLeft("*/part.1"), originals) {
