@@ -102,6 +102,8 @@ type standing struct {
 	Voter
 	isCutOff bool
 	missed   int
+	// missesLeader means that a transfer to it may fail each time.
+	missesLeader bool
 }
 
 // Decide returns the next step. The caller takes it before it calls again.
@@ -146,11 +148,12 @@ func (l *Leader) judgeLeader(v View) standing {
 }
 
 func (l *Leader) judgeSuccessor(g Group, v Voter) standing {
+	missesLeader := g[:1].countMissed(v, isInDoubt) > 0
 	if !l.enforces(doubtCounts) {
 		v.ReachesAll = true
-		return standing{v, !g.reachesQuorum(v, keepsFailing), g.countMissed(v, keepsFailing)}
+		return standing{v, !g.reachesQuorum(v, keepsFailing), g.countMissed(v, keepsFailing), missesLeader}
 	}
-	return standing{v, v.IsCutOff || !g.reachesQuorum(v, isInDoubt), g.countMissed(v, isInDoubt)}
+	return standing{v, v.IsCutOff || !g.reachesQuorum(v, isInDoubt), g.countMissed(v, isInDoubt), missesLeader}
 }
 
 // chooseSuccessor returns the best of the voters that are better than the leader.
@@ -207,7 +210,8 @@ func findReasonWithoutSuccessor(v View, own standing) Reason {
 // compare orders voters, the best first. A voter that has not measured its disk comes last among its equals.
 func compare(a, b standing) int {
 	return cmp.Or(
-		compareDefect(a.isCutOff, b.isCutOff), compareDefect(a.IsRefusing, b.IsRefusing), cmp.Compare(a.missed, b.missed),
+		compareDefect(a.isCutOff, b.isCutOff), compareDefect(a.IsRefusing, b.IsRefusing),
+		compareDefect(a.missesLeader, b.missesLeader), cmp.Compare(a.missed, b.missed),
 		compareDefect(a.IsShort, b.IsShort), compareDefect(a.Sync == 0, b.Sync == 0), cmp.Compare(a.Sync, b.Sync),
 	)
 }

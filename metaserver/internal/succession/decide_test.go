@@ -160,6 +160,16 @@ func TestTheReasonAndTheSuccessor(t *testing.T) {
 	}
 }
 
+// With five voters, each may miss somebody. Voter 1 is as good as any, but no transfer reaches it.
+func TestALeaderGivesWayToAVoterThatItReaches(t *testing.T) {
+	f := newFaults(5)
+	f.defects[0], f.hasLargeEntries = refusing, true
+	*f.wireOf(0, 1), *f.wireOf(0, 3), *f.wireOf(2, 4) = narrow, noNewDown, noNewDown
+	if err := newWorld(5, Leader{}, chance.New(t)).strike(f); err != nil {
+		t.Error(err)
+	}
+}
+
 // Followers write each entry after the leader. So for the time of one write, their reports are from before the load.
 func TestALeaderWaitsUntilFollowersCanReportASlowWrite(t *testing.T) {
 	const write = time.Minute
