@@ -10,7 +10,9 @@
 //   - *never worse*: a successor has no grave defect that the leader lacks, and is better at the first difference.
 //   - *doubt counts against the successor*: a link counts against the leader only while it keeps failing, but against a
 //     successor from its first failure. So leadership stays where it is if a fault affects all.
-//   - *others can elect*: a leader that still commits steps down only if the others are a quorum without it.
+//   - *others can elect*: a leader that still commits steps down only if the others are a quorum without it. With
+//     five voters, it may hear neither end of a link. It then assumes that the link works: a wrong guess costs an
+//     election at each try, and the opposite one would keep a leader that is cut off.
 package succession
 
 import (

@@ -326,8 +326,12 @@ func (f faults) isBest(a int) bool {
 	return f.defects[a] == healthy
 }
 
+// canElectWithout takes two voters that gone does not hear for linked, because no report can tell it otherwise.
 func (f faults) canElectWithout(gone int) bool {
-	isLinked := func(a, b int) bool { return a != gone && b != gone && f.carriesHeartbeats(a, b) }
+	isLinked := func(a, b int) bool {
+		isUnknown := !f.carriesHeartbeats(gone, a) && !f.carriesHeartbeats(gone, b)
+		return a != gone && b != gone && (f.carriesHeartbeats(a, b) || isUnknown)
+	}
 	for a := range f.defects {
 		if f.hasQuorum(a, isLinked) {
 			return true
