@@ -36,12 +36,12 @@ const (
 
 // link stands between a command and all servers of one side.
 type link struct {
-	t *testing.T
-	// proxies maps the address of each server to that of its proxy.
-	proxies      map[string]string
+	t            *testing.T
 	closeSession func(id []byte)
 
-	mu                sync.Mutex
+	mu sync.Mutex
+	// proxies maps the address of each server to that of its proxy.
+	proxies           map[string]string
 	fault             fault
 	at                *regexp.Regexp
 	hasFailed, isDown bool
@@ -86,6 +86,8 @@ func (l *link) add(address string, is role) string {
 	}))
 	l.t.Cleanup(transport.CloseIdleConnections)
 	l.t.Cleanup(server.Close)
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	l.proxies[address] = server.Listener.Addr().String()
 	if len(l.proxies[address]) != len(address) {
 		l.t.Fatalf("%s cannot replace %s in a message, because it has another length", l.proxies[address], address)
@@ -102,9 +104,11 @@ func (l *link) respond(w http.ResponseWriter, response *http.Response, f fault, 
 		panic(http.ErrAbortHandler)
 	}
 	if is == metaserver { // The client must not learn a way around the link.
+		l.mu.Lock()
 		for server, proxy := range l.proxies {
 			body = bytes.ReplaceAll(body, []byte(server), []byte(proxy))
 		}
+		l.mu.Unlock()
 	}
 	maps.Copy(w.Header(), response.Header)
 	w.WriteHeader(response.StatusCode)
