@@ -62,7 +62,7 @@ PROTOC   := protoc --plugin=$(BIN)/protoc-gen-go --plugin=$(BIN)/protoc-gen-go-v
 # The scenarios with real processes are behind a build tag, so that `go test ./...` does not link them.
 TAGS     := -tags scenarios,pebblegozstd
 MUTANTS  := -tags mutants,pebblegozstd
-# Tests beyond the quick tier (internal/tier) print what they do, and never come from the cache.
+# Tests beyond the quick tier (integration/tier) print what they do, and never come from the cache.
 FULL     := ASHLAR_TIER=full $(GO) test $(TAGS) -count=1 -v
 RELEASE  := ASHLAR_TIER=release $(GO) test $(TAGS) -count=1 -v
 FUZZED    = $(shell git grep -l '^func Fuzz' -- '*_test.go' | xargs -n1 dirname | sort -u)

@@ -12,8 +12,8 @@ import (
 	"github.com/ashlar/ashlar/blockserver/internal/folders"
 	"github.com/ashlar/ashlar/blockserver/scrub"
 	"github.com/ashlar/ashlar/blockserver/store"
-	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/direct"
+	"github.com/ashlar/ashlar/internal/block/direct"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 )

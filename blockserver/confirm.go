@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/sleep"
-	"github.com/ashlar/ashlar/internal/splitbrain"
+	"github.com/ashlar/ashlar/internal/cluster/splitbrain"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"

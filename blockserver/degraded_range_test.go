@@ -13,8 +13,8 @@ import (
 	"github.com/ashlar/ashlar/blockserver/internal/pieces"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/blockindex"
-	"github.com/ashlar/ashlar/internal/blockzstd"
+	"github.com/ashlar/ashlar/internal/block/blockindex"
+	"github.com/ashlar/ashlar/internal/block/blockzstd"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
 )

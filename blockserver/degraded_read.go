@@ -11,9 +11,9 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/internal/pieces"
 	"github.com/ashlar/ashlar/blockserver/store"
-	"github.com/ashlar/ashlar/internal/blockindex"
-	"github.com/ashlar/ashlar/internal/direct"
-	"github.com/ashlar/ashlar/internal/trace"
+	"github.com/ashlar/ashlar/internal/block/blockindex"
+	"github.com/ashlar/ashlar/internal/block/direct"
+	"github.com/ashlar/ashlar/internal/logging/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/blockserver/store"
-	"github.com/ashlar/ashlar/internal/verdict"
+	"github.com/ashlar/ashlar/internal/health/verdict"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -3,7 +3,7 @@ package blockserver
 import (
 	"context"
 
-	"github.com/ashlar/ashlar/internal/joining"
+	"github.com/ashlar/ashlar/internal/cluster/joining"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"

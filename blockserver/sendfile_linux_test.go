@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/ashlar/ashlar/blockserver/store"
-	"github.com/ashlar/ashlar/internal/parity"
+	"github.com/ashlar/ashlar/internal/block/parity"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
-	"github.com/ashlar/ashlar/internal/direct"
+	"github.com/ashlar/ashlar/internal/block/direct"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/internal/meta"
-	"github.com/ashlar/ashlar/internal/auditlog"
-	"github.com/ashlar/ashlar/internal/pbversion"
+	"github.com/ashlar/ashlar/internal/cluster/pbversion"
+	"github.com/ashlar/ashlar/internal/logging/auditlog"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -5,8 +5,8 @@ import (
 
 	"github.com/ashlar/ashlar/client/internal/blocks"
 	"github.com/ashlar/ashlar/client/internal/cut"
-	"github.com/ashlar/ashlar/internal/blockzstd"
-	"github.com/ashlar/ashlar/internal/pbversion"
+	"github.com/ashlar/ashlar/internal/block/blockzstd"
+	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -1,7 +1,7 @@
 package client
 
 import (
-	"github.com/ashlar/ashlar/internal/pbversion"
+	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

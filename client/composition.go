@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/ashlar/ashlar/client/internal/cut"
-	"github.com/ashlar/ashlar/internal/pbversion"
+	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/ashlar/ashlar/internal/blockzstd"
+	"github.com/ashlar/ashlar/internal/block/blockzstd"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -16,8 +16,8 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 func testFeed(t *testing.T, w *world) {

@@ -15,7 +15,7 @@ import (
 	"testing/fstest"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -19,9 +19,9 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/s3event"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/internal/s3/s3event"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

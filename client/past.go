@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/dated"
-	"github.com/ashlar/ashlar/internal/featurelevel"
-	"github.com/ashlar/ashlar/internal/pbversion"
+	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
+	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"github.com/ashlar/ashlar/client/internal/cut"
-	"github.com/ashlar/ashlar/internal/pbversion"
+	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/blockindex"
+	"github.com/ashlar/ashlar/internal/block/blockindex"
 )
 
 func TestVerifiedRanges(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 
 	"github.com/ashlar/ashlar/client/internal/blocks"
 	"github.com/ashlar/ashlar/client/internal/cut"
-	"github.com/ashlar/ashlar/internal/blockindex"
-	"github.com/ashlar/ashlar/internal/blockzstd"
+	"github.com/ashlar/ashlar/internal/block/blockindex"
+	"github.com/ashlar/ashlar/internal/block/blockzstd"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/cmd/backup"
-	"github.com/ashlar/ashlar/internal/blockindex"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/internal/block/blockindex"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -12,8 +12,8 @@ import (
 
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 // TestOneDiskOfTwoIsMissing: if the second disk of a blockserver is missing, the server

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/cluster"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // TestRestoreIdentities: after a restore, all five kinds are as in the backup, and a user's key has its rights.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 // A restored cluster cannot know what its buckets held between the backup and the restore.

@@ -20,8 +20,8 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
 

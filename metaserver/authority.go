@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/joining"
+	"github.com/ashlar/ashlar/internal/cluster/joining"
 	"github.com/ashlar/ashlar/metaserver/internal/credentials"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"

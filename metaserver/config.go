@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/internal/gc"
 	"github.com/ashlar/ashlar/metaserver/replica"

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/internal/credentials"
 	"github.com/ashlar/ashlar/metaserver/replica"

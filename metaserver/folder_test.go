@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/mount"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/internal/disk/mount"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/featurelevel"
-	"github.com/ashlar/ashlar/internal/securerandom"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
+	"github.com/ashlar/ashlar/internal/security/securerandom"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"

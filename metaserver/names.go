@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/resolve"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/network/resolve"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/metaserver/state"
 )
 

@@ -6,7 +6,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/ashlar/ashlar/internal/featurelevel"
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/metaserver/internal/credentials"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/metaserver/state"

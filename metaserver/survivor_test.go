@@ -12,8 +12,8 @@ import (
 
 	"github.com/ashlar/ashlar/integration/proxy"
 	"github.com/ashlar/ashlar/integration/servers"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/decommission"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/cluster/decommission"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/internal/suffrage"
 	"github.com/ashlar/ashlar/metaserver/replica"

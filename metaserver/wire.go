@@ -9,8 +9,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/valyala/fasthttp"
 
-	"github.com/ashlar/ashlar/internal/device"
-	"github.com/ashlar/ashlar/internal/relay"
+	"github.com/ashlar/ashlar/internal/disk/device"
+	"github.com/ashlar/ashlar/internal/network/relay"
 	"github.com/ashlar/ashlar/metaserver/api"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/dispatch"

@@ -38,9 +38,9 @@ jobs:
           persist-credentials: false
       - name: Check the tag and the settings
         run: |
-          number=$(sed -n 's/^const Number = "\(.*\)"$/\1/p' internal/release/release.go)
+          number=$(sed -n 's/^const Number = "\(.*\)"$/\1/p' internal/cluster/release/release.go)
           if [[ ! $GITHUB_REF_NAME =~ ^"v$number"(-[a-z][a-z0-9.]*)?$ ]]; then
-            echo "::error::the tag $GITHUB_REF_NAME must be v$number, as in internal/release/release.go, or a pre-release such as v$number-rc.1"
+            echo "::error::the tag $GITHUB_REF_NAME must be v$number, as in internal/cluster/release/release.go, or a pre-release such as v$number-rc.1"
             exit 1
           fi
           if [[ ! $IMAGE_PREFIX =~ ^[a-z0-9.:-]+(/[a-z0-9._-]+)+$ ]]; then

@@ -6,7 +6,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/internal/pieces"
 	"github.com/ashlar/ashlar/blockserver/store"
-	"github.com/ashlar/ashlar/internal/blockzstd"
+	"github.com/ashlar/ashlar/internal/block/blockzstd"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

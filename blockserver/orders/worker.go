@@ -8,8 +8,8 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/internal/pieces"
 	"github.com/ashlar/ashlar/blockserver/store"
-	"github.com/ashlar/ashlar/internal/pbversion"
-	"github.com/ashlar/ashlar/internal/yield"
+	"github.com/ashlar/ashlar/internal/cluster/pbversion"
+	"github.com/ashlar/ashlar/internal/pacing/yield"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // TestPaceOfAFullDisk runs the second pass over 20 TB in simulated time. A file takes 22 ms: a seek for its inode, one

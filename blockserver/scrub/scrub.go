@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/blockserver/store"
-	"github.com/ashlar/ashlar/internal/yield"
+	"github.com/ashlar/ashlar/internal/pacing/yield"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/scrub"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
-	"github.com/ashlar/ashlar/internal/yield"
+	"github.com/ashlar/ashlar/internal/pacing/yield"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/store/blockfile"
-	"github.com/ashlar/ashlar/internal/blockindex"
+	"github.com/ashlar/ashlar/internal/block/blockindex"
 	"github.com/ashlar/ashlar/protocol"
 )
 

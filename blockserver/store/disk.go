@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
-	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/diskwatch"
+	"github.com/ashlar/ashlar/internal/disk/diskwatch"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
-	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/systemfile"
+	"github.com/ashlar/ashlar/internal/disk/systemfile"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/blockfile"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
-	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/blockindex"
+	"github.com/ashlar/ashlar/internal/block/blockindex"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 )
 
 // Whoever finds an index of garbage keeps the block, also if the power fails at any step of the repair.

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
-	"github.com/ashlar/ashlar/internal/systemfile"
+	"github.com/ashlar/ashlar/internal/disk/systemfile"
 	"github.com/ashlar/ashlar/protocol"
 )
 

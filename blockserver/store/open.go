@@ -6,7 +6,7 @@ import (
 	"log/slog"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
-	"github.com/ashlar/ashlar/internal/diskwatch"
+	"github.com/ashlar/ashlar/internal/disk/diskwatch"
 	"github.com/ashlar/ashlar/protocol"
 )
 

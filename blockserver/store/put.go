@@ -9,9 +9,9 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/store/blockfile"
-	"github.com/ashlar/ashlar/internal/blockindex"
-	"github.com/ashlar/ashlar/internal/bufferpool"
-	"github.com/ashlar/ashlar/internal/parity"
+	"github.com/ashlar/ashlar/internal/block/blockindex"
+	"github.com/ashlar/ashlar/internal/block/bufferpool"
+	"github.com/ashlar/ashlar/internal/block/parity"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/blockserver/store"
-	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 )
 
 func TestAddedFolderIsApartFromRootKey(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/diskwatch"
+	"github.com/ashlar/ashlar/internal/disk/diskwatch"
 )
 
 // maxProbed is the size of the largest file that a measurement reads.

@@ -67,9 +67,9 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
-	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/bufferpool"
-	"github.com/ashlar/ashlar/internal/diskwatch"
+	"github.com/ashlar/ashlar/internal/block/bufferpool"
+	"github.com/ashlar/ashlar/internal/disk/diskwatch"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -13,8 +13,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/protocol"
 )

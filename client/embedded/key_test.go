@@ -18,7 +18,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/integration/inorder"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/clientaddress"
+	"github.com/ashlar/ashlar/internal/network/clientaddress"
 	adminport "github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"

@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/clientaddress"
+	"github.com/ashlar/ashlar/internal/network/clientaddress"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"

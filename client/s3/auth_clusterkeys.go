@@ -8,7 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
-	"github.com/ashlar/ashlar/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/s3/sigv4"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"

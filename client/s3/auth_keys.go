@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/s3/sigv4"
 )
 
 // Keys finds the keys that clients sign with. It must be safe for concurrent use.

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/awsquery"
-	"github.com/ashlar/ashlar/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/s3/awsquery"
+	"github.com/ashlar/ashlar/internal/s3/sigv4"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/awsquery"
+	"github.com/ashlar/ashlar/internal/s3/awsquery"
 )
 
 // Web pages of any origin may call STS. A request authenticates with a JWT or a signature, never with a cookie, so a

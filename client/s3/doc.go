@@ -39,7 +39,7 @@
 // # Imports
 //
 // [Import] copies the buckets of another S3 store. It is in this package because it stores what a gateway would have
-// stored, and reads S3's documents with the gateway's code. internal/remote talks to the other store.
+// stored, and reads S3's documents with the gateway's code. internal/s3/remote talks to the other store.
 // [ImportSource.Walk] only reads it.
 //
 // # Files
@@ -66,6 +66,6 @@
 //	website    static websites
 //	programs   what particular S3 clients need
 //	import     the importer
-//	move       reads, listings and changes of names that a stopped MinIO still has (internal/moving)
+//	move       reads, listings and changes of names that a stopped MinIO still has (internal/minio/moving)
 //	adopt      migration of buckets of feature level 2 into the log
 package s3

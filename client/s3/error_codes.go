@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/ashlar/ashlar/internal/movemark"
-	"github.com/ashlar/ashlar/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/minio/movemark"
+	"github.com/ashlar/ashlar/internal/s3/sigv4"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -1,6 +1,6 @@
 package s3
 
-import "github.com/ashlar/ashlar/internal/sigv4"
+import "github.com/ashlar/ashlar/internal/s3/sigv4"
 
 // Programs compare the messages of errors with those of S3, because some libraries give them nothing else. People need the
 // reason, and aws and mc show only the message. So an error has S3's message if its code says enough, and the gateway's own

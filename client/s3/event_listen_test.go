@@ -13,8 +13,8 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/internal/s3event"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/internal/s3/s3event"
 )
 
 func testListen(t *testing.T, w *world) {

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/s3event"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/internal/s3/s3event"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

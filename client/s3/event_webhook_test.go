@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/s3event"
+	"github.com/ashlar/ashlar/internal/s3/s3event"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/ratelimit"
+	"github.com/ashlar/ashlar/internal/pacing/ratelimit"
 	"github.com/ashlar/ashlar/protocol/access"
 )
 

@@ -16,12 +16,12 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/legacy"
 	"github.com/ashlar/ashlar/client/s3/internal/recent"
-	"github.com/ashlar/ashlar/internal/load"
-	"github.com/ashlar/ashlar/internal/loglimit"
-	"github.com/ashlar/ashlar/internal/moving"
-	"github.com/ashlar/ashlar/internal/ratelimit"
-	"github.com/ashlar/ashlar/internal/sigv4"
-	"github.com/ashlar/ashlar/internal/trace"
+	"github.com/ashlar/ashlar/internal/logging/load"
+	"github.com/ashlar/ashlar/internal/logging/loglimit"
+	"github.com/ashlar/ashlar/internal/logging/trace"
+	"github.com/ashlar/ashlar/internal/minio/moving"
+	"github.com/ashlar/ashlar/internal/pacing/ratelimit"
+	"github.com/ashlar/ashlar/internal/s3/sigv4"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/load"
-	"github.com/ashlar/ashlar/internal/trace"
+	"github.com/ashlar/ashlar/internal/logging/load"
+	"github.com/ashlar/ashlar/internal/logging/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/ratelimit"
-	"github.com/ashlar/ashlar/internal/sigv4"
-	"github.com/ashlar/ashlar/internal/trace"
+	"github.com/ashlar/ashlar/internal/logging/trace"
+	"github.com/ashlar/ashlar/internal/pacing/ratelimit"
+	"github.com/ashlar/ashlar/internal/s3/sigv4"
 )
 
 // slowRate is the throughput below which the transfer of a large body counts as slow, in bytes per second.

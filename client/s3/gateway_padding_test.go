@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/probe"
+	"github.com/ashlar/ashlar/internal/network/probe"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

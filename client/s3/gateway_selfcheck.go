@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/hostport"
-	"github.com/ashlar/ashlar/internal/probe"
-	"github.com/ashlar/ashlar/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/network/hostport"
+	"github.com/ashlar/ashlar/internal/network/probe"
+	"github.com/ashlar/ashlar/internal/s3/sigv4"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
 )

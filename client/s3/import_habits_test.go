@@ -12,7 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/internal/importrecord"
+	"github.com/ashlar/ashlar/internal/backup/importrecord"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/carry"
-	"github.com/ashlar/ashlar/internal/remote"
+	"github.com/ashlar/ashlar/internal/backup/carry"
+	"github.com/ashlar/ashlar/internal/s3/remote"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/remote"
+	"github.com/ashlar/ashlar/internal/s3/remote"
 )
 
 // spotCheckEvery is the interval at which a version's tags and lock are requested although the listing shows no change.

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/bwlimit"
-	"github.com/ashlar/ashlar/internal/carry"
-	"github.com/ashlar/ashlar/internal/miniofolder"
-	"github.com/ashlar/ashlar/internal/moving"
-	"github.com/ashlar/ashlar/internal/remote"
+	"github.com/ashlar/ashlar/internal/backup/carry"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder"
+	"github.com/ashlar/ashlar/internal/minio/moving"
+	"github.com/ashlar/ashlar/internal/pacing/bwlimit"
+	"github.com/ashlar/ashlar/internal/s3/remote"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -16,9 +16,9 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/tagset"
-	"github.com/ashlar/ashlar/internal/carry"
-	"github.com/ashlar/ashlar/internal/outage"
-	"github.com/ashlar/ashlar/internal/remote"
+	"github.com/ashlar/ashlar/internal/backup/carry"
+	"github.com/ashlar/ashlar/internal/pacing/outage"
+	"github.com/ashlar/ashlar/internal/s3/remote"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -3,7 +3,7 @@ package s3_test
 import (
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // TestProgramsWithLifecycle is TestPrograms for lifecycle rules.

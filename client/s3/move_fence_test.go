@@ -16,7 +16,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/internal/moving"
+	"github.com/ashlar/ashlar/internal/minio/moving"
 	"github.com/ashlar/ashlar/protocol"
 )
 

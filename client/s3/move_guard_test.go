@@ -12,8 +12,8 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/movemark"
-	"github.com/ashlar/ashlar/internal/moving"
+	"github.com/ashlar/ashlar/internal/minio/movemark"
+	"github.com/ashlar/ashlar/internal/minio/moving"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
 )
 

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/miniofolder"
-	"github.com/ashlar/ashlar/internal/miniopolicy"
-	"github.com/ashlar/ashlar/internal/moving"
-	"github.com/ashlar/ashlar/internal/remote"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder"
+	"github.com/ashlar/ashlar/internal/minio/miniopolicy"
+	"github.com/ashlar/ashlar/internal/minio/moving"
+	"github.com/ashlar/ashlar/internal/s3/remote"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 )

@@ -22,10 +22,10 @@ import (
 	"github.com/ashlar/ashlar/client/embedded"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/integration/chance"
-	"github.com/ashlar/ashlar/internal/miniofolder"
-	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
-	"github.com/ashlar/ashlar/internal/moving"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder/miniotest"
+	"github.com/ashlar/ashlar/internal/minio/moving"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // TestPartListMemory: whatever its list of parts looks like, a request keeps less than 2 MiB of it.

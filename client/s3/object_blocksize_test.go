@@ -16,9 +16,9 @@ import (
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/embedded"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/securerandom"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/internal/security/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client/s3/internal/sigv2"
-	"github.com/ashlar/ashlar/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/s3/sigv4"
 	"github.com/ashlar/ashlar/protocol"
 )
 

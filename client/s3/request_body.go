@@ -7,10 +7,10 @@ import (
 	"os"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/load"
-	"github.com/ashlar/ashlar/internal/ratelimit"
-	"github.com/ashlar/ashlar/internal/sigv4"
-	"github.com/ashlar/ashlar/internal/trace"
+	"github.com/ashlar/ashlar/internal/logging/load"
+	"github.com/ashlar/ashlar/internal/logging/trace"
+	"github.com/ashlar/ashlar/internal/pacing/ratelimit"
+	"github.com/ashlar/ashlar/internal/s3/sigv4"
 )
 
 // A connection that is closed while a body arrives is reset. The client, or its proxy, then loses the response too

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/awsquery"
+	"github.com/ashlar/ashlar/internal/s3/awsquery"
 )
 
 // isForS3Control reports whether a request is for the API S3 Control. It is signed like one for S3, and would otherwise

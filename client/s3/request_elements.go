@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/website"
+	"github.com/ashlar/ashlar/internal/s3/website"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/sigv2"
-	"github.com/ashlar/ashlar/internal/sigv4"
-	"github.com/ashlar/ashlar/internal/website"
+	"github.com/ashlar/ashlar/internal/s3/sigv4"
+	"github.com/ashlar/ashlar/internal/s3/website"
 )
 
 // MinIO takes requests that S3 refuses, and its applications depend on that. Where the gateway follows MinIO, it rewrites

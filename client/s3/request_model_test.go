@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // TestModel sends each member of each request in S3's API model. A member is in one of three classes:

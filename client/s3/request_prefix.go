@@ -6,7 +6,7 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/slashes"
+	"github.com/ashlar/ashlar/internal/s3/slashes"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 )

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/ashlar/ashlar/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/s3/sigv4"
 )
 
 // Without these limits, the decoder could need 25 times as much memory as a body has bytes.

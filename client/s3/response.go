@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/load"
-	"github.com/ashlar/ashlar/internal/ratelimit"
-	"github.com/ashlar/ashlar/internal/trace"
+	"github.com/ashlar/ashlar/internal/logging/load"
+	"github.com/ashlar/ashlar/internal/logging/trace"
+	"github.com/ashlar/ashlar/internal/pacing/ratelimit"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // publish shows a new snapshot of a bucket as another bucket.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/otherstores"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // runProgram runs a script with an S3 client against the gateway, in a folder that has these files. mc knows

@@ -15,9 +15,9 @@ import (
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/tier"
 	model "github.com/ashlar/ashlar/integration/versionmodel"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/ashlar/ashlar/internal/website"
+	"github.com/ashlar/ashlar/internal/s3/website"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/internal/spill"
 	"github.com/ashlar/ashlar/cmd/inventory"
-	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/disk/durablefile"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/metaserver/replica/bundle"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"

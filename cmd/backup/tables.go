@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/backupparts"
+	"github.com/ashlar/ashlar/internal/backup/backupparts"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/cmd/internal/spill"
-	"github.com/ashlar/ashlar/internal/parity"
+	"github.com/ashlar/ashlar/internal/block/parity"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -11,8 +11,8 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/store/blockfile"
 	"github.com/ashlar/ashlar/cmd/inventory"
-	"github.com/ashlar/ashlar/internal/blockzstd"
-	"github.com/ashlar/ashlar/internal/parity"
+	"github.com/ashlar/ashlar/internal/block/blockzstd"
+	"github.com/ashlar/ashlar/internal/block/parity"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/integration/server"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // TestAttack recovers from ransomware in the console, on a desktop and on a phone.

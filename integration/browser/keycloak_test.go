@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 var keycloak = flag.String("keycloak", "", "the folder that `.ci/tools keycloak` prints")

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // given counts the fixed seeds of each test, so that a test that asks twice gets two different ones.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/machines"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 const (

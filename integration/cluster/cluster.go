@@ -23,8 +23,8 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/machines"
 	"github.com/ashlar/ashlar/integration/proxy"
-	"github.com/ashlar/ashlar/internal/sleep"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 

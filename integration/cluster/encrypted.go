@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/health/advice"
 )
 
 const advisedPrograms = `(?:ashlar|systemctl|runuser|mv|rm|find|mkdir|install|chown|chmod) `

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/chance"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 var (

@@ -9,8 +9,8 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/integration/servers"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/metaserver/authority"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

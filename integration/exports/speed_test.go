@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/integration/otherstores"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // TestSpeedBesideRclone logs the best of three alternating rounds. Both programs transfer 16 files at once, and end with

@@ -18,7 +18,7 @@ import (
 	"sync/atomic"
 
 	"github.com/ashlar/ashlar/integration/otherstores"
-	"github.com/ashlar/ashlar/internal/remote"
+	"github.com/ashlar/ashlar/internal/s3/remote"
 )
 
 // medium is the target of a year's export.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/cluster"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // TestClocks: metaservers whose clocks are wrong by an hour or a day, in different

@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/faults"
 	"github.com/ashlar/ashlar/integration/inorder"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // diskSize is large enough for the load, and small enough to be filled quickly.

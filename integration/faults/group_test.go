@@ -7,7 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/faults"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // TestGroup tests changes that operators make to the metaservers while the cluster is in

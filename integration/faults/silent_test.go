@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // soon is how long many puts may take to give up. The leader needs a part of it to see that servers are silent. If

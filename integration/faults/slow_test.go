@@ -9,7 +9,7 @@ import (
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/faults"
 	"github.com/ashlar/ashlar/integration/proxy"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // TestHalfASecond: if messages take half a second in each direction, the default timeouts

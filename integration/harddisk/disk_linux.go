@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ashlar/ashlar/integration/machines"
-	"github.com/ashlar/ashlar/internal/sleep"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 )
 
 // capacity is the size of a disk. Only what is written takes memory.

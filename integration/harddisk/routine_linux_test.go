@@ -17,7 +17,7 @@ import (
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/server"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/yield"
+	"github.com/ashlar/ashlar/internal/pacing/yield"
 	"github.com/ashlar/ashlar/protocol"
 )
 

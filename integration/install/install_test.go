@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/cluster"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // mostIndirect is the most modules that a program may get in addition when it imports the

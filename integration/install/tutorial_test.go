@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/cluster"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // TestTutorial installs the command and runs the commands of

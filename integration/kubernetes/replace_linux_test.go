@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // TestReplaceAllNodes does what an upgrade of Kubernetes nodes with local disks does, as fast as the budget allows.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/partial"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 const (

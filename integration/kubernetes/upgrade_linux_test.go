@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/cluster"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // The pods of release 0.6 do not delay their stop, so only readiness protects a new volume during the rollback.

@@ -21,8 +21,8 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/otherstores"
-	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
-	"github.com/ashlar/ashlar/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder/miniotest"
+	"github.com/ashlar/ashlar/internal/s3/sigv4"
 )
 
 const root, anonymous, region = miniotest.RootUser, "anonymous", "us-east-1"

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/server"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // Release 0.5 has stored ACLs in MinIO mode, as this one does with --minio-access=false.

@@ -17,8 +17,8 @@ import (
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/otherstores"
 	"github.com/ashlar/ashlar/integration/server"
-	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder/miniotest"
 )
 
 var ashlar string

@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/s3/s3test"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
-	"github.com/ashlar/ashlar/internal/sigv4"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder/miniotest"
+	"github.com/ashlar/ashlar/internal/s3/sigv4"
 )
 
 // maxDifferences ends a history whose reads keep differing.

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/cluster"
-	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder/miniotest"
 )
 
 const syncedFiles = 120

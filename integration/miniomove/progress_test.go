@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/health/advice"
 )
 
 // The states of a move.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder/miniotest"
 )
 
 // newGuardedWorld returns a world whose running MinIO has the user alice and root's service account of-root, and the URL of a

@@ -17,9 +17,9 @@ import (
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/otherstores"
 	"github.com/ashlar/ashlar/integration/server"
-	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
-	"github.com/ashlar/ashlar/internal/sigv4"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder/miniotest"
+	"github.com/ashlar/ashlar/internal/s3/sigv4"
 )
 
 const rounds, maxReported = 3, 60

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/inorder"
-	"github.com/ashlar/ashlar/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/s3/sigv4"
 )
 
 // Responses and buckets are compared as sets of facts. A fact is a line such as "content-type=a/b" or

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/s3/sigv4"
 )
 
 const (

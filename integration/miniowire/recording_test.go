@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/s3/sigv4"
 )
 
 // recording has the requests of one call of an SDK, or of a few related calls. Its lines in a file are:

@@ -13,8 +13,8 @@ import (
 
 	"github.com/ashlar/ashlar/integration/otherstores"
 	"github.com/ashlar/ashlar/integration/server"
-	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder/miniotest"
 )
 
 // TestRecordedSDKCalls requires that each request has the response and the effect that it has in MinIO, or differs as

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/integration/inorder"
-	"github.com/ashlar/ashlar/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/s3/sigv4"
 )
 
 // story is some requests to a new bucket.

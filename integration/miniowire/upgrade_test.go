@@ -16,8 +16,8 @@ import (
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/server"
-	"github.com/ashlar/ashlar/internal/slashes"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/internal/s3/slashes"
 )
 
 // correction is a wrong result of the last release that upgrade.md lists, by the bold words with which its note begins.

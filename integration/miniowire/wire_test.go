@@ -22,8 +22,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
-	"github.com/ashlar/ashlar/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder/miniotest"
+	"github.com/ashlar/ashlar/internal/s3/sigv4"
 )
 
 const (

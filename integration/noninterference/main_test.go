@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/api"
 	"github.com/ashlar/ashlar/protocol/access"
 )

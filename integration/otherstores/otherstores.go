@@ -13,11 +13,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
-	"github.com/ashlar/ashlar/internal/remote"
-	"github.com/ashlar/ashlar/internal/sigv4"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder/miniotest"
+	"github.com/ashlar/ashlar/internal/s3/remote"
+	"github.com/ashlar/ashlar/internal/s3/sigv4"
 )
 
 // Each store has this key, and this empty bucket.

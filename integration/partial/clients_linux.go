@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 )
 
 // Operation is a kind of S3 request.

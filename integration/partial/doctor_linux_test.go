@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/machines"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 func startIdleSite(t *testing.T, l Layout) *Scene {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/ashlar/ashlar/integration/harddisk"
 	"github.com/ashlar/ashlar/integration/machines"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 var (

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/advice"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/health/advice"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client/s3/s3test"
-	"github.com/ashlar/ashlar/internal/blockindex"
+	"github.com/ashlar/ashlar/internal/block/blockindex"
 )
 
 // unreadable begins the content of a version whose GET fails.

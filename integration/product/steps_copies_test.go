@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/dated"
+	"github.com/ashlar/ashlar/internal/backup/dated"
 )
 
 var copySteps = []step{

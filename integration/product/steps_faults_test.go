@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/internal/oidctest"
+	"github.com/ashlar/ashlar/integration/oidctest"
 )
 
 var identitySteps = []step{

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 // raceTime is how long clients write while blocks are being deleted.

@@ -9,12 +9,11 @@ import (
 
 // PureRooms are the packages that the Purity rule applies to, without their subpackages.
 var PureRooms = []string{
-	"internal/verdict", "internal/exportaccess", "internal/auditlog", "internal/dated",
-	"internal/featurelevel", "internal/fingerprint", "internal/splitbrain", "internal/identities", "internal/links",
-	"internal/pbversion", "internal/text", "protocol", "protocol/access",
-	"protocol/lifecycle", "protocol/retention", "metaserver/state", "metaserver/state/placement",
-	"metaserver/schedule", "metaserver/dispatch/nodememory", "metaserver/internal/gc", "metaserver/internal/succession",
-	"metaserver/internal/suffrage",
+	"internal/health/verdict", "internal/backup/exportaccess", "internal/logging/auditlog", "internal/backup/dated",
+	"internal/cluster/featurelevel", "internal/backup/fingerprint", "internal/cluster/splitbrain", "internal/security/identities",
+	"internal/network/links", "internal/cluster/pbversion", "internal/text", "protocol", "protocol/access", "protocol/lifecycle",
+	"protocol/retention", "metaserver/state", "metaserver/state/placement", "metaserver/schedule", "metaserver/dispatch/nodememory",
+	"metaserver/internal/gc", "metaserver/internal/succession", "metaserver/internal/suffrage",
 }
 
 // pureStd are the packages of the standard library that pure code may use, because they
@@ -68,8 +67,8 @@ func isPureImport(imported string) bool {
 	if ours, ok := strings.CutPrefix(imported, Module+"/"); ok {
 		return isInAny(ours, []string{
 			"protocol/pb", "protocol/access", "protocol/lifecycle", "protocol/retention", "metaserver/internal/gc", "metaserver/state",
-			"metaserver/schedule", "internal/exportaccess", "internal/featurelevel", "internal/fingerprint", "internal/identities", "internal/links",
-			"internal/auditlog", "internal/dated", "internal/pbversion", "internal/text",
+			"metaserver/schedule", "internal/backup/exportaccess", "internal/cluster/featurelevel", "internal/backup/fingerprint", "internal/security/identities", "internal/network/links",
+			"internal/logging/auditlog", "internal/backup/dated", "internal/cluster/pbversion", "internal/text",
 		}) ||
 			ours == "protocol"
 	}

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 const root = "../.."

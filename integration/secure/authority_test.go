@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
 

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 // TestNames: servers that advertise DNS names join with tokens, and have certificates for these names. Only this test can

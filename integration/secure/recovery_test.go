@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 // recoveryKey finds the recovery key in the output of a command.

@@ -21,7 +21,7 @@ import (
 
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/machines"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // site has the machines that the pages of the manual name, and types commands on them. Each machine has a network

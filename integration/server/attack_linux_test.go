@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 const (

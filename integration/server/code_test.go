@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client/s3/s3test"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // With --code auto, the buckets of the first start and those of S3 clients code their writes. A setup file can say otherwise.

@@ -18,8 +18,8 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client/s3/s3test"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 // storeBed is a single machine with objects before and after a backup.

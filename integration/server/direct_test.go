@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client/s3/s3test"
-	"github.com/ashlar/ashlar/internal/securerandom"
+	"github.com/ashlar/ashlar/internal/security/securerandom"
 )
 
 // A direct call that is refused goes over HTTP without a word, so only the metrics show whether the short cut works.

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 func awaitNoFinding(m *Machine, code string) {

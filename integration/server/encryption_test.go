@@ -16,10 +16,10 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/durablefile"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/internal/disk/durablefile"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 )
 
 var releasedBinary = flag.String("server.released", "", "the command of "+cluster.ThirdRelease+" (default: built from the history)")

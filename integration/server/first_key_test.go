@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 func TestReplacedFirstKey(t *testing.T) {

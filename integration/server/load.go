@@ -14,7 +14,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 )
 
 const (

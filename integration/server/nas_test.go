@@ -13,7 +13,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/mount"
+	"github.com/ashlar/ashlar/internal/disk/mount"
 )
 
 // dropFiles puts these files into root and each folder below it.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 // Three machines with the same line form one cluster. The first is wiped and takes its place again. A fourth joins.

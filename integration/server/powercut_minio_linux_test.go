@@ -17,8 +17,8 @@ import (
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/machines"
 	"github.com/ashlar/ashlar/integration/otherstores"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 // TestPowerCutBesideMinIO reports what each store keeps on one disk, with the same command line and the same cuts.

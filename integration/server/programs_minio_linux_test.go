@@ -15,7 +15,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/integration/otherstores"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // TestProgramsBesideMinIO reports how long S3 clients take with their default settings, on one folder. Run it alone.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 // findSegmentedDisks returns the disks whose metaserver has its log in segments.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/cluster"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // TestReleasedServers opens what `ashlar server` of each release has stored. The folders name their ports, so each

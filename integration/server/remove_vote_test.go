@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 func TestARemovedDiskCanBeTakenAwayAtOnce(t *testing.T) {

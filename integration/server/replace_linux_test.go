@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/machines"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 const driveSize = 2 << 30

@@ -20,8 +20,8 @@ import (
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/harddisk"
 	"github.com/ashlar/ashlar/integration/otherstores"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 // startAsMinIO starts a store with MinIO's command line, and creates otherstores.Bucket.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/durablefile"
-	"github.com/ashlar/ashlar/internal/release"
+	"github.com/ashlar/ashlar/internal/cluster/release"
+	"github.com/ashlar/ashlar/internal/disk/durablefile"
 )
 
 // awaitUpgrade waits until the upgrade has this state, and then checks what the state promises.

@@ -20,8 +20,8 @@ import (
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
 	"github.com/ashlar/ashlar/client/s3/s3test"
-	"github.com/ashlar/ashlar/internal/securerandom"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/internal/security/securerandom"
 )
 
 var (

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/integration/sim/cover"
-	"github.com/ashlar/ashlar/internal/blockzstd"
-	"github.com/ashlar/ashlar/internal/parity"
+	"github.com/ashlar/ashlar/internal/block/blockzstd"
+	"github.com/ashlar/ashlar/internal/block/parity"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/sim"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing/cryptotest"
 
 	"github.com/ashlar/ashlar/integration/sim"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 func TestMixedBlockFormats(t *testing.T) {

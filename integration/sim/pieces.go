@@ -5,7 +5,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/integration/sim/cover"
-	"github.com/ashlar/ashlar/internal/parity"
+	"github.com/ashlar/ashlar/internal/block/parity"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/sim"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // coveredStripes is how many seeds with stripes are enough for every event.

@@ -23,7 +23,7 @@ import (
 	"github.com/ashlar/ashlar/integration/partial"
 	"github.com/ashlar/ashlar/integration/server"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/metaserver/state"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/integration/inorder"
 	"github.com/ashlar/ashlar/integration/madeup"
-	"github.com/ashlar/ashlar/internal/oidctest"
+	"github.com/ashlar/ashlar/integration/oidctest"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/admin"
-	"github.com/ashlar/ashlar/internal/identities"
-	"github.com/ashlar/ashlar/internal/miniopolicy"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/internal/minio/miniopolicy"
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/internal/oidctest"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/oidctest"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 const botoScript = `

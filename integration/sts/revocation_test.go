@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/oidctest"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/oidctest"
-	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

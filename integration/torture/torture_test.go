@@ -14,8 +14,8 @@ import (
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/faults"
 	"github.com/ashlar/ashlar/integration/machines"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/torture"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 var (

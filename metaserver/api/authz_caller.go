@@ -4,8 +4,8 @@ import (
 	"context"
 	"strconv"
 
-	"github.com/ashlar/ashlar/internal/exportaccess"
-	"github.com/ashlar/ashlar/internal/movemark"
+	"github.com/ashlar/ashlar/internal/backup/exportaccess"
+	"github.com/ashlar/ashlar/internal/minio/movemark"
 	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"

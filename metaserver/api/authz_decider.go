@@ -6,9 +6,9 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/miniopolicy"
-	"github.com/ashlar/ashlar/internal/movemark"
-	"github.com/ashlar/ashlar/internal/pbversion"
+	"github.com/ashlar/ashlar/internal/cluster/pbversion"
+	"github.com/ashlar/ashlar/internal/minio/miniopolicy"
+	"github.com/ashlar/ashlar/internal/minio/movemark"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"

@@ -3,7 +3,7 @@ package api
 import (
 	"log/slog"
 
-	"github.com/ashlar/ashlar/internal/exportaccess"
+	"github.com/ashlar/ashlar/internal/backup/exportaccess"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"

@@ -3,7 +3,7 @@ package api
 import (
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/miniopolicy"
+	"github.com/ashlar/ashlar/internal/minio/miniopolicy"
 	"github.com/ashlar/ashlar/protocol/access"
 )
 

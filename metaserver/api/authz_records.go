@@ -3,9 +3,9 @@ package api
 import (
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/gatewayrecord"
-	"github.com/ashlar/ashlar/internal/movemark"
-	"github.com/ashlar/ashlar/internal/setuprecord"
+	"github.com/ashlar/ashlar/internal/health/gatewayrecord"
+	"github.com/ashlar/ashlar/internal/health/setuprecord"
+	"github.com/ashlar/ashlar/internal/minio/movemark"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 )

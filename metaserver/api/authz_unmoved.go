@@ -1,8 +1,8 @@
 package api
 
 import (
-	"github.com/ashlar/ashlar/internal/miniopolicy"
-	"github.com/ashlar/ashlar/internal/movemark"
+	"github.com/ashlar/ashlar/internal/minio/miniopolicy"
+	"github.com/ashlar/ashlar/internal/minio/movemark"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol/access"

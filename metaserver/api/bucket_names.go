@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/slashes"
+	"github.com/ashlar/ashlar/internal/s3/slashes"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

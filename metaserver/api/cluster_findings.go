@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/ashlar/ashlar/internal/importrecord"
-	"github.com/ashlar/ashlar/internal/release"
+	"github.com/ashlar/ashlar/internal/backup/importrecord"
+	"github.com/ashlar/ashlar/internal/cluster/release"
 	"github.com/ashlar/ashlar/metaserver/api/findings"
 	"github.com/ashlar/ashlar/metaserver/api/survival"
 	"github.com/ashlar/ashlar/metaserver/state"

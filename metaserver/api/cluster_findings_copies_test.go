@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/lastcopies"
+	"github.com/ashlar/ashlar/internal/health/lastcopies"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

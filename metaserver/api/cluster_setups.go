@@ -3,7 +3,7 @@ package api
 import (
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/setuprecord"
+	"github.com/ashlar/ashlar/internal/health/setuprecord"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/gatewayrecord"
-	"github.com/ashlar/ashlar/internal/links"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/health/gatewayrecord"
+	"github.com/ashlar/ashlar/internal/network/links"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/metaserver/api/survival"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"

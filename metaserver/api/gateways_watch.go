@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/gatewayrecord"
+	"github.com/ashlar/ashlar/internal/health/gatewayrecord"
 	"github.com/ashlar/ashlar/metaserver/api/findings"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/api/findings"
 	"github.com/ashlar/ashlar/metaserver/internal/oidc"
 	"github.com/ashlar/ashlar/metaserver/state"

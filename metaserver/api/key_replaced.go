@@ -3,7 +3,7 @@ package api
 import (
 	"sync"
 
-	"github.com/ashlar/ashlar/internal/setupkey"
+	"github.com/ashlar/ashlar/internal/security/setupkey"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 )

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"github.com/ashlar/ashlar/internal/awsquery"
+	"github.com/ashlar/ashlar/internal/s3/awsquery"
 	"github.com/ashlar/ashlar/metaserver/internal/iam"
 	"github.com/ashlar/ashlar/metaserver/internal/minioadmin"
 	"github.com/ashlar/ashlar/protocol"

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/exportrecord"
+	"github.com/ashlar/ashlar/internal/backup/exportrecord"
 	"github.com/ashlar/ashlar/metaserver/internal/gc"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/identities"
-	"github.com/ashlar/ashlar/internal/securerandom"
+	"github.com/ashlar/ashlar/internal/security/identities"
+	"github.com/ashlar/ashlar/internal/security/securerandom"
 	"github.com/ashlar/ashlar/metaserver/api/identity"
 	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/metaserver/internal/oidc"

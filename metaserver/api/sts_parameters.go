@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/awsquery"
+	"github.com/ashlar/ashlar/internal/s3/awsquery"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/awsquery"
-	"github.com/ashlar/ashlar/internal/miniocall"
+	"github.com/ashlar/ashlar/internal/minio/miniocall"
+	"github.com/ashlar/ashlar/internal/s3/awsquery"
 	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/awsquery"
+	"github.com/ashlar/ashlar/internal/s3/awsquery"
 	"github.com/ashlar/ashlar/metaserver/internal/oidc"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"

@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/ashlar/ashlar/internal/pbversion"
+	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/metaserver/api/fleet"
 	"github.com/ashlar/ashlar/metaserver/dispatch/health"
 	"github.com/ashlar/ashlar/metaserver/state"

@@ -9,8 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/ashlar/ashlar/internal/sleep"
-	"github.com/ashlar/ashlar/internal/yield"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
+	"github.com/ashlar/ashlar/internal/pacing/yield"
 	"github.com/ashlar/ashlar/metaserver/dispatch/health"
 	"github.com/ashlar/ashlar/metaserver/dispatch/nodememory"
 	"github.com/ashlar/ashlar/metaserver/dispatch/notify"

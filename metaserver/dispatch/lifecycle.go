@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/movemark"
+	"github.com/ashlar/ashlar/internal/minio/movemark"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"

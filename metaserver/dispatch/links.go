@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/probe"
-	"github.com/ashlar/ashlar/internal/relay"
+	"github.com/ashlar/ashlar/internal/network/probe"
+	"github.com/ashlar/ashlar/internal/network/relay"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/metaserver/dispatch/health"
 	"github.com/ashlar/ashlar/metaserver/dispatch/nodememory"
 	"github.com/ashlar/ashlar/metaserver/internal/gc"

@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/ashlar/ashlar/internal/featurelevel"
-	"github.com/ashlar/ashlar/internal/release"
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
+	"github.com/ashlar/ashlar/internal/cluster/release"
 	"github.com/ashlar/ashlar/metaserver/internal/upgrade"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"

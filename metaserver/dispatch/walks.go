@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/metaserver/dispatch/nodememory"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"

@@ -5,7 +5,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/yield"
+	"github.com/ashlar/ashlar/internal/pacing/yield"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/ashlar/ashlar/internal/yield"
+	"github.com/ashlar/ashlar/internal/pacing/yield"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 )
 

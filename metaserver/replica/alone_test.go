@@ -15,7 +15,7 @@ import (
 
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/readonly"
+	"github.com/ashlar/ashlar/internal/health/readonly"
 	"github.com/ashlar/ashlar/metaserver/table"
 	"github.com/ashlar/ashlar/metaserver/table/tabletest"
 	"github.com/ashlar/ashlar/protocol"

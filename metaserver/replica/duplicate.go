@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"

@@ -5,7 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/ashlar/ashlar/internal/metadamage"
+	"github.com/ashlar/ashlar/internal/health/metadamage"
 	"github.com/ashlar/ashlar/metaserver/replica/snapshots"
 	"github.com/ashlar/ashlar/protocol"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/metaserver/internal/catchup"
 	"github.com/ashlar/ashlar/metaserver/internal/succession"
 	"github.com/ashlar/ashlar/metaserver/replica/link"

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 // One voter answers but lags far behind, as while it installs a long snapshot. A new member

@@ -3,7 +3,7 @@ package replica
 import (
 	"context"
 
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"

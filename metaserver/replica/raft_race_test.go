@@ -3,7 +3,7 @@ package replica
 import (
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // skipRaftsRace skips a test in which a member's address changes. hashicorp/raft 1.7.3

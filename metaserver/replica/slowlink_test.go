@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 // narrow is a connection with a limited speed, of rate bytes per second.

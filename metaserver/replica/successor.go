@@ -8,9 +8,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ashlar/ashlar/internal/durablefile"
-	"github.com/ashlar/ashlar/internal/readonly"
-	"github.com/ashlar/ashlar/internal/systemfile"
+	"github.com/ashlar/ashlar/internal/disk/durablefile"
+	"github.com/ashlar/ashlar/internal/disk/systemfile"
+	"github.com/ashlar/ashlar/internal/health/readonly"
 	"github.com/ashlar/ashlar/metaserver/replica/snapshots"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"

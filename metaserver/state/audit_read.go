@@ -3,7 +3,7 @@ package state
 import (
 	"bytes"
 
-	"github.com/ashlar/ashlar/internal/auditlog"
+	"github.com/ashlar/ashlar/internal/logging/auditlog"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

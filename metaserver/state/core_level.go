@@ -1,7 +1,7 @@
 package state
 
 import (
-	"github.com/ashlar/ashlar/internal/featurelevel"
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 )

@@ -3,7 +3,7 @@ package state
 import (
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/dated"
+	"github.com/ashlar/ashlar/internal/backup/dated"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"cmp"
 
-	"github.com/ashlar/ashlar/internal/dated"
-	"github.com/ashlar/ashlar/internal/exportaccess"
+	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/exportaccess"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

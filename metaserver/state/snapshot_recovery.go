@@ -1,7 +1,7 @@
 package state
 
 import (
-	"github.com/ashlar/ashlar/internal/dated"
+	"github.com/ashlar/ashlar/internal/backup/dated"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 )

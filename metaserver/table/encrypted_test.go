@@ -11,8 +11,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/tablefile"
+	"github.com/ashlar/ashlar/internal/security/atrest"
+	"github.com/ashlar/ashlar/metaserver/internal/tablefile"
 	"github.com/ashlar/ashlar/metaserver/table"
 	"github.com/ashlar/ashlar/metaserver/table/tabletest"
 )

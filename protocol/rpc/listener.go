@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 )
 
 // firstAcceptPause and maxAcceptPause bound the exponential backoff after Accept fails.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/ashlar/ashlar/internal/relay"
+	"github.com/ashlar/ashlar/internal/network/relay"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/ashlar/ashlar/internal/probe"
+	"github.com/ashlar/ashlar/internal/network/probe"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 

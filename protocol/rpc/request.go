@@ -10,9 +10,9 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/ashlar/ashlar/internal/clientaddress"
-	"github.com/ashlar/ashlar/internal/securerandom"
-	"github.com/ashlar/ashlar/internal/trace"
+	"github.com/ashlar/ashlar/internal/logging/trace"
+	"github.com/ashlar/ashlar/internal/network/clientaddress"
+	"github.com/ashlar/ashlar/internal/security/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/ashlar/ashlar/internal/resolve"
+	"github.com/ashlar/ashlar/internal/network/resolve"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 )

@@ -9,8 +9,8 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/ashlar/ashlar/internal/probe"
-	"github.com/ashlar/ashlar/internal/trace"
+	"github.com/ashlar/ashlar/internal/logging/trace"
+	"github.com/ashlar/ashlar/internal/network/probe"
 	"github.com/ashlar/ashlar/protocol"
 )
 

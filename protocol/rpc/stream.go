@@ -7,7 +7,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/ashlar/ashlar/internal/trace"
+	"github.com/ashlar/ashlar/internal/logging/trace"
 	"github.com/ashlar/ashlar/protocol"
 )
 

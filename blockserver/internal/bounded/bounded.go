@@ -23,8 +23,8 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
-	"github.com/ashlar/ashlar/internal/diskwatch"
-	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/disk/diskwatch"
+	"github.com/ashlar/ashlar/internal/disk/hung"
 )
 
 // Waits are counted in ticks, so that the time in which the process was suspended does not count.

@@ -11,11 +11,11 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/internal/bounded"
 	"github.com/ashlar/ashlar/blockserver/store"
-	"github.com/ashlar/ashlar/internal/diskwatch"
-	"github.com/ashlar/ashlar/internal/hung"
-	"github.com/ashlar/ashlar/internal/joining"
-	"github.com/ashlar/ashlar/internal/mount"
-	"github.com/ashlar/ashlar/internal/systemfile"
+	"github.com/ashlar/ashlar/internal/cluster/joining"
+	"github.com/ashlar/ashlar/internal/disk/diskwatch"
+	"github.com/ashlar/ashlar/internal/disk/hung"
+	"github.com/ashlar/ashlar/internal/disk/mount"
+	"github.com/ashlar/ashlar/internal/disk/systemfile"
 	"github.com/ashlar/ashlar/protocol"
 )
 

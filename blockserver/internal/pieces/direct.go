@@ -3,8 +3,8 @@ package pieces
 import (
 	"context"
 
-	"github.com/ashlar/ashlar/internal/bufferpool"
-	"github.com/ashlar/ashlar/internal/direct"
+	"github.com/ashlar/ashlar/internal/block/bufferpool"
+	"github.com/ashlar/ashlar/internal/block/direct"
 )
 
 // buffers are for shards read from nodes in this process.

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/parity"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/block/parity"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/ashlar/ashlar/blockserver/store/blockfile"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -19,7 +19,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
-	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 )
 
 // Maker returns an empty file system for a disk, and a path that names the disk. It is

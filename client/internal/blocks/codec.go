@@ -5,7 +5,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/ashlar/ashlar/internal/blockzstd"
+	"github.com/ashlar/ashlar/internal/block/blockzstd"
 	"github.com/ashlar/ashlar/protocol"
 )
 

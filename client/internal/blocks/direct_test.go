@@ -8,8 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/ashlar/ashlar/internal/direct"
-	"github.com/ashlar/ashlar/internal/trace"
+	"github.com/ashlar/ashlar/internal/block/direct"
+	"github.com/ashlar/ashlar/internal/logging/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -12,9 +12,9 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/client/internal/meta"
-	"github.com/ashlar/ashlar/internal/direct"
-	"github.com/ashlar/ashlar/internal/inflight"
-	"github.com/ashlar/ashlar/internal/trace"
+	"github.com/ashlar/ashlar/internal/block/direct"
+	"github.com/ashlar/ashlar/internal/logging/trace"
+	"github.com/ashlar/ashlar/internal/pacing/inflight"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/rpc"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/ashlar/ashlar/internal/inflight"
+	"github.com/ashlar/ashlar/internal/pacing/inflight"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/readonly"
+	"github.com/ashlar/ashlar/internal/health/readonly"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/ashlar/ashlar/internal/inflight"
+	"github.com/ashlar/ashlar/internal/pacing/inflight"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -3,7 +3,7 @@ package blocks
 import (
 	"context"
 
-	"github.com/ashlar/ashlar/internal/blockindex"
+	"github.com/ashlar/ashlar/internal/block/blockindex"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/blockindex"
-	"github.com/ashlar/ashlar/internal/inflight"
+	"github.com/ashlar/ashlar/internal/block/blockindex"
+	"github.com/ashlar/ashlar/internal/pacing/inflight"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/s3/sigv4"
 )
 
 // Client sends requests to one gateway. It is safe for concurrent use.

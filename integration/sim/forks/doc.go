@@ -1,4 +1,4 @@
-// Package forks simulates a cluster that runs beside clones of itself. The state machine and the rules of internal/splitbrain
+// Package forks simulates a cluster that runs beside clones of itself. The state machine and the rules of internal/cluster/splitbrain
 // are real.
 //
 // An operator clones the metadata, with or without a new generation, and the disks of nodes. The clones start at new

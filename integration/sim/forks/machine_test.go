@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"github.com/ashlar/ashlar/integration/sim/seeded"
-	"github.com/ashlar/ashlar/internal/splitbrain"
+	"github.com/ashlar/ashlar/internal/cluster/splitbrain"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/ashlar/ashlar/integration/sim/seeded"
-	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

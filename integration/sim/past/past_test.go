@@ -7,7 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/integration/sim/past"
 	"github.com/ashlar/ashlar/integration/sim/seeded"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 var (

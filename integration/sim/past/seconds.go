@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/integration/sim/seeded"
-	"github.com/ashlar/ashlar/internal/dated"
+	"github.com/ashlar/ashlar/internal/backup/dated"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/backupparts"
+	"github.com/ashlar/ashlar/internal/backup/backupparts"
 	"github.com/ashlar/ashlar/protocol"
 )
 

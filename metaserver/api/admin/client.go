@@ -11,7 +11,7 @@ import (
 	"net/http/httptrace"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/resolve"
+	"github.com/ashlar/ashlar/internal/network/resolve"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"

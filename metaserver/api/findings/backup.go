@@ -3,8 +3,8 @@ package findings
 import (
 	"time"
 
-	"github.com/ashlar/ashlar/internal/advice"
-	"github.com/ashlar/ashlar/internal/backupparts"
+	"github.com/ashlar/ashlar/internal/backup/backupparts"
+	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

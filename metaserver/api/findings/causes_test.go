@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/advice"
-	"github.com/ashlar/ashlar/internal/exportrecord"
+	"github.com/ashlar/ashlar/internal/backup/exportrecord"
+	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

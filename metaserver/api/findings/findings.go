@@ -1,6 +1,6 @@
 // Package findings diagnoses the health of a cluster. From the facts that one metaserver knows,
 // it makes a list of what an operator should know. The worst finding comes first, and each
-// has the steps that fit its cause. Their kinds are rows of the table in internal/advice.
+// has the steps that fit its cause. Their kinds are rows of the table in internal/health/advice.
 //
 // This package serves Ashlar's own servers. It is not part of the SDK.
 //
@@ -23,13 +23,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/advice"
-	"github.com/ashlar/ashlar/internal/hostport"
-	"github.com/ashlar/ashlar/internal/readonly"
-	"github.com/ashlar/ashlar/internal/setuprecord"
-	"github.com/ashlar/ashlar/internal/slashes"
+	"github.com/ashlar/ashlar/internal/health/advice"
+	"github.com/ashlar/ashlar/internal/health/readonly"
+	"github.com/ashlar/ashlar/internal/health/setuprecord"
+	"github.com/ashlar/ashlar/internal/network/hostport"
+	"github.com/ashlar/ashlar/internal/s3/slashes"
 	"github.com/ashlar/ashlar/internal/text"
-	"github.com/ashlar/ashlar/internal/union"
+	"github.com/ashlar/ashlar/internal/text/union"
 	"github.com/ashlar/ashlar/metaserver/internal/catchup"
 	"github.com/ashlar/ashlar/metaserver/internal/peerflags"
 	"github.com/ashlar/ashlar/metaserver/state"

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/advice"
-	"github.com/ashlar/ashlar/internal/exportrecord"
+	"github.com/ashlar/ashlar/internal/backup/exportrecord"
+	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/advice"
-	"github.com/ashlar/ashlar/internal/importrecord"
+	"github.com/ashlar/ashlar/internal/backup/importrecord"
+	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/text"
 )
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/advice"
-	"github.com/ashlar/ashlar/internal/hostport"
-	"github.com/ashlar/ashlar/internal/links"
+	"github.com/ashlar/ashlar/internal/health/advice"
+	"github.com/ashlar/ashlar/internal/network/hostport"
+	"github.com/ashlar/ashlar/internal/network/links"
 	"github.com/ashlar/ashlar/metaserver/api/survival"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/text"
-	"github.com/ashlar/ashlar/internal/union"
+	"github.com/ashlar/ashlar/internal/text/union"
 )
 
 // repairShownFor is how long a repair is reported, unless its old files still take space.

@@ -1,6 +1,6 @@
 package findings
 
-import "github.com/ashlar/ashlar/internal/advice"
+import "github.com/ashlar/ashlar/internal/health/advice"
 
 // judgeRoles finds roles, groups and keys that admit other people than were meant.
 func (j *judge) judgeRoles() {

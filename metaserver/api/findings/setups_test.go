@@ -3,7 +3,7 @@ package findings
 import (
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/setuprecord"
+	"github.com/ashlar/ashlar/internal/health/setuprecord"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

@@ -3,7 +3,7 @@ package findings
 import (
 	"fmt"
 
-	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/protocol"
 )
 

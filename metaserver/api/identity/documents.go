@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/internal/oidc"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"

@@ -6,7 +6,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/setupkey"
+	"github.com/ashlar/ashlar/internal/security/setupkey"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/ashlar/ashlar/internal/awsquery"
-	"github.com/ashlar/ashlar/internal/miniocall"
+	"github.com/ashlar/ashlar/internal/minio/miniocall"
+	"github.com/ashlar/ashlar/internal/s3/awsquery"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -3,8 +3,8 @@ package survival
 import (
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/links"
-	rules "github.com/ashlar/ashlar/internal/verdict"
+	rules "github.com/ashlar/ashlar/internal/health/verdict"
+	"github.com/ashlar/ashlar/internal/network/links"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

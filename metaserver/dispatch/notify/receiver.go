@@ -17,8 +17,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/outbound"
-	"github.com/ashlar/ashlar/internal/s3event"
+	"github.com/ashlar/ashlar/internal/s3/s3event"
+	"github.com/ashlar/ashlar/internal/security/outbound"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"

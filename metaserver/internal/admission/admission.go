@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"net/netip"
 
-	"github.com/ashlar/ashlar/internal/joining"
+	"github.com/ashlar/ashlar/internal/cluster/joining"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"

@@ -1,7 +1,7 @@
 package iam
 
 import (
-	"github.com/ashlar/ashlar/internal/awsquery"
+	"github.com/ashlar/ashlar/internal/s3/awsquery"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"

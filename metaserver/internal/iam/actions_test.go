@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/awsquery"
+	"github.com/ashlar/ashlar/internal/s3/awsquery"
 )
 
 // TestReferenceListsEveryAction closes a chain: TestIAM of integration/sts calls every action of that page.

@@ -3,7 +3,7 @@ package iam
 import (
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/minioseal"
-	"github.com/ashlar/ashlar/internal/securerandom"
+	"github.com/ashlar/ashlar/internal/minio/minioseal"
+	"github.com/ashlar/ashlar/internal/security/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 )

@@ -10,10 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/awsquery"
-	"github.com/ashlar/ashlar/internal/miniopolicy"
-	"github.com/ashlar/ashlar/internal/minioseal"
-	"github.com/ashlar/ashlar/internal/securerandom"
+	"github.com/ashlar/ashlar/internal/minio/miniopolicy"
+	"github.com/ashlar/ashlar/internal/minio/minioseal"
+	"github.com/ashlar/ashlar/internal/s3/awsquery"
+	"github.com/ashlar/ashlar/internal/security/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 )

@@ -1,7 +1,7 @@
 package minioadmin
 
 import (
-	"github.com/ashlar/ashlar/internal/release"
+	"github.com/ashlar/ashlar/internal/cluster/release"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

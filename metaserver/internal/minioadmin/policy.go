@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/awsquery"
-	"github.com/ashlar/ashlar/internal/identities"
-	"github.com/ashlar/ashlar/internal/miniopolicy"
+	"github.com/ashlar/ashlar/internal/minio/miniopolicy"
+	"github.com/ashlar/ashlar/internal/s3/awsquery"
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -3,8 +3,8 @@ package minioadmin
 import (
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/identities"
-	"github.com/ashlar/ashlar/internal/miniopolicy"
+	"github.com/ashlar/ashlar/internal/minio/miniopolicy"
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

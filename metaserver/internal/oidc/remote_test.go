@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/oidctest"
+	"github.com/ashlar/ashlar/integration/oidctest"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

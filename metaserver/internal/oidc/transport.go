@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/outbound"
+	"github.com/ashlar/ashlar/internal/security/outbound"
 	"github.com/ashlar/ashlar/protocol"
 )
 

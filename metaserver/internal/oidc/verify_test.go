@@ -17,7 +17,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ashlar/ashlar/internal/oidctest"
+	"github.com/ashlar/ashlar/integration/oidctest"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/links"
+	"github.com/ashlar/ashlar/internal/network/links"
 )
 
 // These times are multiples of View.Pace.

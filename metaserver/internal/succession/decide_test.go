@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/chance"
-	"github.com/ashlar/ashlar/internal/links"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/internal/network/links"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

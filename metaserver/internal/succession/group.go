@@ -19,7 +19,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/links"
+	"github.com/ashlar/ashlar/internal/network/links"
 )
 
 // Voter is the last report of a voter. Without IsHeard, only its ID counts.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/featurelevel"
-	"github.com/ashlar/ashlar/internal/release"
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
+	"github.com/ashlar/ashlar/internal/cluster/release"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"

@@ -6,8 +6,8 @@ import (
 	"io"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/systemfile"
-	"github.com/ashlar/ashlar/internal/tablefile"
+	"github.com/ashlar/ashlar/internal/disk/systemfile"
+	"github.com/ashlar/ashlar/metaserver/internal/tablefile"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 )

@@ -3,7 +3,7 @@ package bundle
 import (
 	"path/filepath"
 
-	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/disk/durablefile"
 )
 
 // WriteFile replaces dir/name durably and atomically.

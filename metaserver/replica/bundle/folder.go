@@ -5,8 +5,8 @@ import (
 	"os"
 	"regexp"
 
-	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/tablefile"
+	"github.com/ashlar/ashlar/internal/security/atrest"
+	"github.com/ashlar/ashlar/metaserver/internal/tablefile"
 )
 
 // Folder is the folder of a checkpoint. Its stream is the same whether it is encrypted or not.

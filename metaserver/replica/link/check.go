@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/advice"
-	"github.com/ashlar/ashlar/internal/links"
-	"github.com/ashlar/ashlar/internal/probe"
+	"github.com/ashlar/ashlar/internal/health/advice"
+	"github.com/ashlar/ashlar/internal/network/links"
+	"github.com/ashlar/ashlar/internal/network/probe"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 

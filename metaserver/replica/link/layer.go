@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/links"
-	"github.com/ashlar/ashlar/internal/resolve"
+	"github.com/ashlar/ashlar/internal/network/links"
+	"github.com/ashlar/ashlar/internal/network/resolve"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
 	"github.com/ashlar/ashlar/protocol/trust"

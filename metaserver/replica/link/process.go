@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/securerandom"
+	"github.com/ashlar/ashlar/internal/security/securerandom"
 )
 
 // Process identifies one run of a member's process by 128 random bits.

@@ -7,7 +7,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/links"
+	"github.com/ashlar/ashlar/internal/network/links"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -14,8 +14,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/ashlar/ashlar/integration/chance"
-	"github.com/ashlar/ashlar/internal/metadamage"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/internal/health/metadamage"
 	"github.com/ashlar/ashlar/protocol"
 )
 

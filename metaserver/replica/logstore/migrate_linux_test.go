@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // A copy of the image of a mounted file system has only what has reached the device. Without noauto_da_alloc, ext4 would

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
-	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/disk/durablefile"
 	"github.com/ashlar/ashlar/metaserver/replica/logstore/segments"
 	"github.com/ashlar/ashlar/protocol"
 )

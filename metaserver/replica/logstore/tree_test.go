@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/chance"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 func TestAHealthyLogIsNeverCalledDamaged(t *testing.T) {

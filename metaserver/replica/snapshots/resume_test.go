@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/tablefile"
+	"github.com/ashlar/ashlar/internal/security/atrest"
+	"github.com/ashlar/ashlar/metaserver/internal/tablefile"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -16,7 +16,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/resolve"
+	"github.com/ashlar/ashlar/internal/network/resolve"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 )

@@ -23,7 +23,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/s3/sigv4"
 )
 
 const (

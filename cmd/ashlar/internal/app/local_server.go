@@ -3,7 +3,7 @@ package app
 import (
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/internal/network/hostport"
 )
 
 // LocalServers returns the login files of the servers that run on this machine, in the cluster that commands use.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/loglimit"
+	"github.com/ashlar/ashlar/internal/logging/loglimit"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/identitysetting"
-	"github.com/ashlar/ashlar/internal/identities"
-	"github.com/ashlar/ashlar/internal/setupkey"
+	"github.com/ashlar/ashlar/internal/security/identities"
+	"github.com/ashlar/ashlar/internal/security/setupkey"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/setuprecord"
+	"github.com/ashlar/ashlar/internal/health/setuprecord"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
-	"github.com/ashlar/ashlar/internal/setupkey"
+	"github.com/ashlar/ashlar/internal/security/setupkey"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"

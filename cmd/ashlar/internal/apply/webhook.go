@@ -17,9 +17,9 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
-	"github.com/ashlar/ashlar/internal/s3event"
+	"github.com/ashlar/ashlar/internal/s3/s3event"
 	"github.com/ashlar/ashlar/internal/text"
-	"github.com/ashlar/ashlar/internal/textfile"
+	"github.com/ashlar/ashlar/internal/text/textfile"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/valyala/fasthttp"
 	bolt "go.etcd.io/bbolt"
 
-	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/disk/durablefile"
 	"github.com/ashlar/ashlar/metaserver/authority"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"

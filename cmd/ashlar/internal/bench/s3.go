@@ -21,7 +21,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/client/s3/s3test"
-	"github.com/ashlar/ashlar/internal/securerandom"
+	"github.com/ashlar/ashlar/internal/security/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 )
 

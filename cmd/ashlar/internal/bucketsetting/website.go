@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/website"
+	"github.com/ashlar/ashlar/internal/s3/website"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // fixedNoise depends only on the size. Bytes decide the cuts, and so the count of blocks and the advice of an estimate.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // TestIfVersionOutlivesAnAdoption takes as long as an adoption waits for old gateways.

@@ -24,7 +24,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/integration/servers"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 )

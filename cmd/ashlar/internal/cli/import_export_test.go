@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // TestImportOfAnExport restores from a bucket of an S3 store, whose URL differs from the store's only by its path.

@@ -21,7 +21,7 @@ import (
 	"github.com/ashlar/ashlar/client/embedded"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/trusttest"
 )

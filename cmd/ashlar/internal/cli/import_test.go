@@ -16,8 +16,8 @@ import (
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 var sourceKey = s3.OneKey{ID: "source", Secret: "source-secret"}

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 // TestImportHabitsOfMinIO has a quota, a rule for read events, a hidden object and a key with few rights.

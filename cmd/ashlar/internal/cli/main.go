@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
-	"github.com/ashlar/ashlar/internal/confignames"
+	"github.com/ashlar/ashlar/internal/text/confignames"
 	"github.com/ashlar/ashlar/protocol"
 )
 

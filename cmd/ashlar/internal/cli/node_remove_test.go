@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/embedded"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 )
 

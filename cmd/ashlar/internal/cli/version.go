@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/internal/release"
+	"github.com/ashlar/ashlar/internal/cluster/release"
 )
 
 // build is the JSON of `ashlar version`.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // watched stands for standard error. It calls seen when its output contains text for the

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/moving"
+	"github.com/ashlar/ashlar/internal/minio/moving"
 )
 
 func TestMovingBucketIsNotShownAsWhole(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 func (s *site) copyPrefix(from, to string) {

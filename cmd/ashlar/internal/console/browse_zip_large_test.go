@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 type zeros struct{}

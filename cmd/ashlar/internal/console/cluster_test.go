@@ -16,8 +16,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/replicate"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 var stampField = regexp.MustCompile(`name="plan" value="([^"]+)"`)

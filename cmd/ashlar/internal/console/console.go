@@ -13,7 +13,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 )
 
 // upkeepEvery is the interval at which Run expires browser sessions and samples space usage.

@@ -12,9 +12,9 @@ import (
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/advice"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client/admin"
-	"github.com/ashlar/ashlar/internal/pbversion"
+	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 )
 

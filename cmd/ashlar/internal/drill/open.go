@@ -13,8 +13,8 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/cmd/inventory"
-	"github.com/ashlar/ashlar/internal/outage"
-	"github.com/ashlar/ashlar/internal/resolve"
+	"github.com/ashlar/ashlar/internal/network/resolve"
+	"github.com/ashlar/ashlar/internal/pacing/outage"
 	"github.com/ashlar/ashlar/metaserver/authority"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"
 	"github.com/ashlar/ashlar/metaserver/state"

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/ashlar/ashlar/cmd/inventory"
-	"github.com/ashlar/ashlar/internal/outage"
+	"github.com/ashlar/ashlar/internal/pacing/outage"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

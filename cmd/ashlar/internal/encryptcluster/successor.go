@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/blockserver/store/blockfile"
-	"github.com/ashlar/ashlar/internal/blockindex"
+	"github.com/ashlar/ashlar/internal/block/blockindex"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 )

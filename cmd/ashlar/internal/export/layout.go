@@ -8,7 +8,7 @@ import (
 	"io/fs"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/filename"
+	"github.com/ashlar/ashlar/internal/text/filename"
 	"github.com/ashlar/ashlar/protocol"
 )
 

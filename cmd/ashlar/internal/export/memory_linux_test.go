@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/cluster"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 var objects = flag.Int("objects", 0, "run TestMemoryAndCPU in any tier, with this many objects instead of a million")

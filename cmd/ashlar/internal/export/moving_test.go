@@ -3,7 +3,7 @@ package export
 import (
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/moving"
+	"github.com/ashlar/ashlar/internal/minio/moving"
 )
 
 func TestExportWaitsForMoveFromMinIO(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"unicode"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
-	"github.com/ashlar/ashlar/internal/filename"
+	"github.com/ashlar/ashlar/internal/text/filename"
 )
 
 const (

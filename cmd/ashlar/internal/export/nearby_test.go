@@ -9,7 +9,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
-	"github.com/ashlar/ashlar/internal/remote"
+	"github.com/ashlar/ashlar/internal/s3/remote"
 )
 
 func TestNestedFolder(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/lastrun"
-	"github.com/ashlar/ashlar/internal/readonly"
+	"github.com/ashlar/ashlar/internal/health/readonly"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

@@ -5,7 +5,7 @@ import (
 	"path"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/securerandom"
+	"github.com/ashlar/ashlar/internal/security/securerandom"
 )
 
 // transfer is content that the target lacks at Entry.Location.

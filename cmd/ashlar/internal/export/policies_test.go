@@ -12,7 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/embedded"
-	"github.com/ashlar/ashlar/internal/exportaccess"
+	"github.com/ashlar/ashlar/internal/backup/exportaccess"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/trust"

@@ -8,9 +8,9 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/lastrun"
-	"github.com/ashlar/ashlar/internal/exportaccess"
-	"github.com/ashlar/ashlar/internal/outage"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/backup/exportaccess"
+	"github.com/ashlar/ashlar/internal/pacing/outage"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/fingerprint"
+	"github.com/ashlar/ashlar/internal/backup/fingerprint"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

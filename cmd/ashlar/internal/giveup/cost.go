@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/damage"
-	"github.com/ashlar/ashlar/internal/verdict"
+	"github.com/ashlar/ashlar/internal/health/damage"
+	"github.com/ashlar/ashlar/internal/health/verdict"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/damage"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/health/damage"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

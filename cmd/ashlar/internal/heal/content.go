@@ -5,7 +5,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/ashlar/ashlar/internal/parity"
+	"github.com/ashlar/ashlar/internal/block/parity"
 	"github.com/ashlar/ashlar/protocol"
 )
 

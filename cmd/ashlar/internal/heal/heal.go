@@ -12,10 +12,10 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export"
-	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/blockzstd"
-	"github.com/ashlar/ashlar/internal/bwlimit"
-	"github.com/ashlar/ashlar/internal/outage"
+	"github.com/ashlar/ashlar/internal/block/blockzstd"
+	"github.com/ashlar/ashlar/internal/pacing/bwlimit"
+	"github.com/ashlar/ashlar/internal/pacing/outage"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

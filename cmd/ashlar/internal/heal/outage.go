@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/outage"
+	"github.com/ashlar/ashlar/internal/pacing/outage"
 	"github.com/ashlar/ashlar/protocol"
 )
 

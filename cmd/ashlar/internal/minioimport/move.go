@@ -8,7 +8,7 @@ import (
 	"io"
 
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/internal/miniofolder"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder"
 	"github.com/ashlar/ashlar/internal/text"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder/miniotest"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

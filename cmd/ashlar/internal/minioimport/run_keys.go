@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/miniopolicy"
+	"github.com/ashlar/ashlar/internal/minio/miniopolicy"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/miniofolder"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder"
 )
 
 // Safeguard is a setting of MinIO's server that has restricted or recorded access, and that Ashlar does not have.

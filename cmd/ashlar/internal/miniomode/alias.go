@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/disk/durablefile"
 )
 
 // mcConfig is the file config.json of MinIO's client. The aliases keep the fields that are unknown here.

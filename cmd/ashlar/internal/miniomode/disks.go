@@ -9,9 +9,9 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
-	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/miniofolder"
-	"github.com/ashlar/ashlar/internal/mount"
+	"github.com/ashlar/ashlar/internal/disk/mount"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
 

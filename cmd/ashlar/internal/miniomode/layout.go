@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
-	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/disk/hung"
 )
 
 // folderTimeout bounds the wait for a data folder whose disk may hang.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
-	"github.com/ashlar/ashlar/internal/moving"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/minio/moving"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 )
 
 // After a failed attempt, the pause doubles from the least to the most, until the cursor moves.

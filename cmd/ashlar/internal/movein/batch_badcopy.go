@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/miniofolder"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder"
 )
 
 // newCopyChecker returns a verifier that reads a copy even if its original is unreadable.

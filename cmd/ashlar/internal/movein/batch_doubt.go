@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
-	"github.com/ashlar/ashlar/internal/miniofolder"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder"
 	"github.com/ashlar/ashlar/internal/text"
 )
 

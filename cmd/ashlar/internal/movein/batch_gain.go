@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/internal/text"
 )
 

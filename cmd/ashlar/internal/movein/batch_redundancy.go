@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/admin"
-	"github.com/ashlar/ashlar/internal/lastcopies"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/health/lastcopies"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol/pb"

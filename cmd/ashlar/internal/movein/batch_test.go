@@ -19,8 +19,8 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
-	"github.com/ashlar/ashlar/internal/moving"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder/miniotest"
+	"github.com/ashlar/ashlar/internal/minio/moving"
 )
 
 // bed has MinIO's drives and a cluster. Each start stands for a new process.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
-	"github.com/ashlar/ashlar/internal/miniofolder"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder"
 )
 
 // mayBeFolder is true for the names under which a listing reports a folder that it cannot read.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder/miniotest"
 	"github.com/ashlar/ashlar/protocol"
 )
 

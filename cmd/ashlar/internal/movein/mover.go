@@ -15,9 +15,9 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
-	"github.com/ashlar/ashlar/internal/advice"
-	"github.com/ashlar/ashlar/internal/miniofolder"
-	"github.com/ashlar/ashlar/internal/moving"
+	"github.com/ashlar/ashlar/internal/health/advice"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder"
+	"github.com/ashlar/ashlar/internal/minio/moving"
 	"github.com/ashlar/ashlar/protocol"
 )
 

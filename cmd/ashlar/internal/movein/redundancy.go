@@ -11,7 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
-	"github.com/ashlar/ashlar/internal/miniofolder"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state"
 	staterecord "github.com/ashlar/ashlar/metaserver/state/record"

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder/miniotest"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

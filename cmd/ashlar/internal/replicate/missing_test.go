@@ -10,7 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
-	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/internal/backup/carry"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/bwlimit"
+	"github.com/ashlar/ashlar/internal/pacing/bwlimit"
 )
 
 // throttle applies Config.BytesPerSecond to the blocks of all buckets, one block at a time. If they all waited in the

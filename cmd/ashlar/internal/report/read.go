@@ -7,8 +7,8 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
-	"github.com/ashlar/ashlar/internal/advice"
-	"github.com/ashlar/ashlar/internal/readonly"
+	"github.com/ashlar/ashlar/internal/health/advice"
+	"github.com/ashlar/ashlar/internal/health/readonly"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/api/findings"
 	"github.com/ashlar/ashlar/protocol"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

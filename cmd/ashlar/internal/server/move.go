@@ -6,7 +6,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
-	"github.com/ashlar/ashlar/internal/moving"
+	"github.com/ashlar/ashlar/internal/minio/moving"
 )
 
 // Mover is the part of a Provisioner that moves MinIO's objects in while clients are served.

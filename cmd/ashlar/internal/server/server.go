@@ -8,7 +8,7 @@
 //   - machine runs the roles of one machine.
 //   - disks keeps its disks, and ports lays out its ports.
 //   - repair examines and repairs the disks while no role runs.
-//   - recovery gathers the facts for internal/verdict, which decides what can be given up.
+//   - recovery gathers the facts for internal/health/verdict, which decides what can be given up.
 //   - monitor describes a server, running or stopped.
 //   - peers agrees on which machine bootstraps a cluster.
 //   - control carries commands from the same machine.
@@ -47,8 +47,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
-	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/disk/hung"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 )
 
 // neighborTimeout bounds the health check of another machine, and neighborPause is the least time between two rounds.

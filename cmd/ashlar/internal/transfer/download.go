@@ -12,8 +12,8 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
-	"github.com/ashlar/ashlar/internal/carry"
-	"github.com/ashlar/ashlar/internal/outage"
+	"github.com/ashlar/ashlar/internal/backup/carry"
+	"github.com/ashlar/ashlar/internal/pacing/outage"
 )
 
 // maxTarget is the maximum size of an object that stores a symbolic link, in bytes.

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/outage"
+	"github.com/ashlar/ashlar/internal/pacing/outage"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
-	"github.com/ashlar/ashlar/internal/website"
+	"github.com/ashlar/ashlar/internal/s3/website"
 	"github.com/ashlar/ashlar/protocol"
 )
 

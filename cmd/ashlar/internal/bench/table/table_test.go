@@ -12,7 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bench"
 	"github.com/ashlar/ashlar/integration/cluster"
-	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 func TestTableHasMediansAndRatios(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/identitysetting"
-	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

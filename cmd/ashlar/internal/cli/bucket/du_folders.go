@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/foldersize"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
-	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/text"
 )
 

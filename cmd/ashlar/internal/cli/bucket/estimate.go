@@ -17,8 +17,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/estimate"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
-	"github.com/ashlar/ashlar/internal/miniofolder"
-	"github.com/ashlar/ashlar/internal/systemfile"
+	"github.com/ashlar/ashlar/internal/disk/systemfile"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )

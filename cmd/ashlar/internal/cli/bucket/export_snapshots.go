@@ -3,7 +3,7 @@ package bucket
 import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/internal/exportaccess"
+	"github.com/ashlar/ashlar/internal/backup/exportaccess"
 )
 
 // noteExportSnapshots explains the snapshots of exports. Only the operator can know whether their run has ended.

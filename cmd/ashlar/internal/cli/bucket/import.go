@@ -14,7 +14,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
-	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/internal/backup/carry"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )

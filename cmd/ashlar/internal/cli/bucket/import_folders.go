@@ -15,7 +15,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/miniomode"
-	"github.com/ashlar/ashlar/internal/miniofolder"
+	"github.com/ashlar/ashlar/internal/minio/miniofolder"
 	"github.com/ashlar/ashlar/protocol"
 )
 

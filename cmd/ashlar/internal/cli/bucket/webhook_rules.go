@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
-	"github.com/ashlar/ashlar/internal/s3event"
+	"github.com/ashlar/ashlar/internal/s3/s3event"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )

@@ -19,7 +19,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
-	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

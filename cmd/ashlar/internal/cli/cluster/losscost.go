@@ -5,7 +5,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/internal/damage"
+	"github.com/ashlar/ashlar/internal/health/damage"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -3,7 +3,7 @@ package cmdutil
 import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/internal/backup/carry"
 	"github.com/ashlar/ashlar/internal/text"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/internal/outage"
+	"github.com/ashlar/ashlar/internal/pacing/outage"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
-	"github.com/ashlar/ashlar/internal/remote"
-	"github.com/ashlar/ashlar/internal/textfile"
+	"github.com/ashlar/ashlar/internal/s3/remote"
+	"github.com/ashlar/ashlar/internal/text/textfile"
 	"github.com/ashlar/ashlar/protocol"
 )
 

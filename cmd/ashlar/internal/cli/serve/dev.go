@@ -25,7 +25,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
-	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/disk/durablefile"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
-	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 )
 
 // bindEncryption adds the flags of a server for encryption at rest.

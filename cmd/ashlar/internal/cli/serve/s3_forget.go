@@ -8,7 +8,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
-	"github.com/ashlar/ashlar/internal/gatewayrecord"
+	"github.com/ashlar/ashlar/internal/health/gatewayrecord"
 	"github.com/ashlar/ashlar/protocol"
 )
 

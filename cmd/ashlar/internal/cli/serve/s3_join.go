@@ -17,7 +17,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
-	"github.com/ashlar/ashlar/internal/joining"
+	"github.com/ashlar/ashlar/internal/cluster/joining"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"

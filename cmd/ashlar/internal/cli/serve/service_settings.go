@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
-	"github.com/ashlar/ashlar/internal/advice"
-	"github.com/ashlar/ashlar/internal/textfile"
+	"github.com/ashlar/ashlar/internal/health/advice"
+	"github.com/ashlar/ashlar/internal/text/textfile"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/ashlar/ashlar/internal/filename"
+	"github.com/ashlar/ashlar/internal/text/filename"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client/admin"
-	"github.com/ashlar/ashlar/internal/identities"
-	"github.com/ashlar/ashlar/internal/oidctest"
+	"github.com/ashlar/ashlar/integration/oidctest"
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/identitysetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

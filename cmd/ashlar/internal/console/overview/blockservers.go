@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/load"
+	"github.com/ashlar/ashlar/internal/logging/load"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
-	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/health/advice"
 )
 
 // pages lists the commands whose work a page does too. The word NAME stands for one argument.

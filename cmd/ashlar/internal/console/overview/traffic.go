@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/internal/load"
+	"github.com/ashlar/ashlar/internal/logging/load"
 )
 
 const (

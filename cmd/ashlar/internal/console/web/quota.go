@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/client/admin"
-	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client/admin"
-	"github.com/ashlar/ashlar/internal/identities"
-	"github.com/ashlar/ashlar/internal/ratelimit"
+	"github.com/ashlar/ashlar/internal/pacing/ratelimit"
+	"github.com/ashlar/ashlar/internal/security/identities"
 )
 
 // maxLimitedTransfers bounds the uploads and downloads of all keys with a rate limit, including those that wait.

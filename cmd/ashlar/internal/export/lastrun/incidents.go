@@ -11,7 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
-	"github.com/ashlar/ashlar/internal/exportrecord"
+	"github.com/ashlar/ashlar/internal/backup/exportrecord"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

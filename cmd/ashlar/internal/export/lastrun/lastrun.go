@@ -18,8 +18,8 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
-	"github.com/ashlar/ashlar/internal/exportrecord"
-	"github.com/ashlar/ashlar/internal/outage"
+	"github.com/ashlar/ashlar/internal/backup/exportrecord"
+	"github.com/ashlar/ashlar/internal/pacing/outage"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

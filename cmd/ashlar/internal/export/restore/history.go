@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export"
-	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/internal/backup/carry"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/carry"
-	"github.com/ashlar/ashlar/internal/importrecord"
+	"github.com/ashlar/ashlar/internal/backup/carry"
+	"github.com/ashlar/ashlar/internal/backup/importrecord"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/ashlar/ashlar/internal/textfile"
+	"github.com/ashlar/ashlar/internal/text/textfile"
 	"github.com/ashlar/ashlar/protocol"
 )
 

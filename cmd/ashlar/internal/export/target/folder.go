@@ -15,8 +15,8 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/ashlar/ashlar/internal/mount"
-	"github.com/ashlar/ashlar/internal/syncfs"
+	"github.com/ashlar/ashlar/internal/disk/mount"
+	"github.com/ashlar/ashlar/internal/disk/syncfs"
 	"github.com/ashlar/ashlar/protocol"
 )
 

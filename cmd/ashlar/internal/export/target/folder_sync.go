@@ -10,7 +10,7 @@ import (
 	"runtime"
 	"syscall"
 
-	"github.com/ashlar/ashlar/internal/syncfs"
+	"github.com/ashlar/ashlar/internal/disk/syncfs"
 )
 
 // maxDirtyFolders bounds the folders that wait for an fsync.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/ashlar/ashlar/integration/otherstores"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/remote"
+	"github.com/ashlar/ashlar/internal/s3/remote"
 )
 
 func newStore(t *testing.T, endpoint, stateFolder string) *store {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"github.com/ashlar/ashlar/internal/bwlimit"
+	"github.com/ashlar/ashlar/internal/pacing/bwlimit"
 )
 
 // Throttle limits the throughput of all puts and reads of t together. With 0 it returns t.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/aside"
-	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

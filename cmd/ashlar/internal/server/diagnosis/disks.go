@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/health/advice"
+	"github.com/ashlar/ashlar/internal/health/verdict"
 	"github.com/ashlar/ashlar/internal/text"
-	"github.com/ashlar/ashlar/internal/verdict"
 )
 
 // faults has the finding of each fault, and the end of its sentence.

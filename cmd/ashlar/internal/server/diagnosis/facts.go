@@ -26,9 +26,9 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/aside"
-	"github.com/ashlar/ashlar/internal/advice"
-	"github.com/ashlar/ashlar/internal/hung"
-	"github.com/ashlar/ashlar/internal/metadamage"
+	"github.com/ashlar/ashlar/internal/disk/hung"
+	"github.com/ashlar/ashlar/internal/health/advice"
+	"github.com/ashlar/ashlar/internal/health/metadamage"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

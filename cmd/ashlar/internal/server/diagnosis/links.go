@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/advice"
-	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/internal/health/advice"
+	"github.com/ashlar/ashlar/internal/health/verdict"
+	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/internal/text"
-	"github.com/ashlar/ashlar/internal/verdict"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/hostport"
-	"github.com/ashlar/ashlar/internal/union"
+	"github.com/ashlar/ashlar/internal/network/hostport"
+	"github.com/ashlar/ashlar/internal/text/union"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

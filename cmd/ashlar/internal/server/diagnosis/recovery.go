@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/verdict"
+	"github.com/ashlar/ashlar/internal/health/verdict"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

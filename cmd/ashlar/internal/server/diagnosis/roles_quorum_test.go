@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/health/advice"
 )
 
 func TestAMetaserverKeepsItsDiskUntilItHasAToken(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/diskwatch"
+	"github.com/ashlar/ashlar/internal/disk/diskwatch"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/device"
-	"github.com/ashlar/ashlar/internal/metadamage"
+	"github.com/ashlar/ashlar/internal/disk/device"
+	"github.com/ashlar/ashlar/internal/health/metadamage"
 	"github.com/ashlar/ashlar/protocol"
 )
 

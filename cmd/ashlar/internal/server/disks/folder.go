@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/durablefile"
-	"github.com/ashlar/ashlar/internal/mount"
-	"github.com/ashlar/ashlar/internal/systemfile"
+	"github.com/ashlar/ashlar/internal/disk/durablefile"
+	"github.com/ashlar/ashlar/internal/disk/mount"
+	"github.com/ashlar/ashlar/internal/disk/systemfile"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/disk/hung"
 )
 
 // FindLate returns the unused folders that now have the marker of a missing disk.

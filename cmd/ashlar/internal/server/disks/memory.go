@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/disk/durablefile"
 )
 
 // Remembered is an extra copy of a machine record, kept outside the disks in the directory Config.Memory.

@@ -3,7 +3,7 @@ package disks
 import (
 	"os"
 
-	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/disk/durablefile"
 )
 
 // originFile says which file the disk's lock was when a server last ran on it. In a copy, the lock is another file.

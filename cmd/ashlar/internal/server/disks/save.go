@@ -4,7 +4,7 @@ import (
 	"reflect"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
-	"github.com/ashlar/ashlar/internal/mount"
+	"github.com/ashlar/ashlar/internal/disk/mount"
 )
 
 // Update changes the record, and writes it to all working disks. It fails, and changes nothing, if no write succeeds.

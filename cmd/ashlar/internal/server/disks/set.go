@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/ashlar/ashlar/blockserver/store"
-	"github.com/ashlar/ashlar/internal/advice"
-	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/health/advice"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 )
 
 // Config names the folders of a set, and says how they are used.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 )
 
 // turnTimeout outlasts an examination, and ends before a start takes the disk for one that hangs.

@@ -11,8 +11,8 @@ import (
 	"syscall"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
-	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/union"
+	"github.com/ashlar/ashlar/internal/security/atrest"
+	"github.com/ashlar/ashlar/internal/text/union"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/textfile"
+	"github.com/ashlar/ashlar/internal/text/textfile"
 	"github.com/ashlar/ashlar/protocol"
 )
 

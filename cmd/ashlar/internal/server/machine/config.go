@@ -16,9 +16,9 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
-	"github.com/ashlar/ashlar/internal/advice"
-	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/internal/health/advice"
+	"github.com/ashlar/ashlar/internal/network/hostport"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
 

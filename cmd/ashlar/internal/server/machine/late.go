@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 )
 
 // A disk that was missing at the start is used as soon as it appears in a folder of the command line. A running machine

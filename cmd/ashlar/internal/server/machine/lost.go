@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/recovery"
-	"github.com/ashlar/ashlar/internal/livecluster"
+	"github.com/ashlar/ashlar/internal/cluster/livecluster"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

@@ -6,8 +6,8 @@ import (
 	"io/fs"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
-	"github.com/ashlar/ashlar/internal/hung"
-	"github.com/ashlar/ashlar/internal/mount"
+	"github.com/ashlar/ashlar/internal/disk/hung"
+	"github.com/ashlar/ashlar/internal/disk/mount"
 )
 
 // vacancy is a folder of the command line whose disk was given up.

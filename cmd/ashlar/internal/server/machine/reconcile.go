@@ -8,9 +8,9 @@ import (
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
-	"github.com/ashlar/ashlar/internal/decommission"
-	"github.com/ashlar/ashlar/internal/sleep"
-	"github.com/ashlar/ashlar/internal/union"
+	"github.com/ashlar/ashlar/internal/cluster/decommission"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
+	"github.com/ashlar/ashlar/internal/text/union"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/trust/join"

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/livecluster"
+	"github.com/ashlar/ashlar/internal/cluster/livecluster"
 	"github.com/ashlar/ashlar/protocol"
 )
 

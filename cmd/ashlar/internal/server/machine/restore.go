@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
-	"github.com/ashlar/ashlar/internal/livecluster"
+	"github.com/ashlar/ashlar/internal/cluster/livecluster"
 	"github.com/ashlar/ashlar/metaserver"
 )
 

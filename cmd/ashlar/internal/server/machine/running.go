@@ -7,8 +7,8 @@ import (
 	"strconv"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
-	"github.com/ashlar/ashlar/internal/livecluster"
-	"github.com/ashlar/ashlar/internal/union"
+	"github.com/ashlar/ashlar/internal/cluster/livecluster"
+	"github.com/ashlar/ashlar/internal/text/union"
 )
 
 // refuseRestoreOfRunning refuses to restore a running cluster. It asks the metaservers that this machine knows, before

@@ -10,8 +10,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
-	"github.com/ashlar/ashlar/internal/durablefile"
-	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/disk/durablefile"
+	"github.com/ashlar/ashlar/internal/disk/hung"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
-	"github.com/ashlar/ashlar/internal/advice"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/health/advice"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

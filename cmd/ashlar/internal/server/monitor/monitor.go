@@ -29,7 +29,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/aside"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
-	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/disk/hung"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

@@ -3,7 +3,7 @@ package monitor
 import (
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/splitbrain"
+	"github.com/ashlar/ashlar/internal/cluster/splitbrain"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/argv"
+	"github.com/ashlar/ashlar/internal/text/argv"
 )
 
 // outputTimeout bounds the wait for the children of a command that has ended.

@@ -14,7 +14,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/outbound"
+	"github.com/ashlar/ashlar/internal/security/outbound"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/union"
+	"github.com/ashlar/ashlar/internal/text/union"
 	"github.com/ashlar/ashlar/protocol"
 )
 

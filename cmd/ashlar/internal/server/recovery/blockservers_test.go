@@ -15,8 +15,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/recovery"
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/integration/servers"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
-	"github.com/ashlar/ashlar/internal/verdict"
+	"github.com/ashlar/ashlar/internal/health/verdict"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

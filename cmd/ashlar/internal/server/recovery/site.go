@@ -15,8 +15,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/repair"
-	"github.com/ashlar/ashlar/internal/readonly"
-	"github.com/ashlar/ashlar/internal/verdict"
+	"github.com/ashlar/ashlar/internal/health/readonly"
+	"github.com/ashlar/ashlar/internal/health/verdict"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

@@ -11,9 +11,9 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/repair"
-	"github.com/ashlar/ashlar/internal/livecluster"
-	"github.com/ashlar/ashlar/internal/sleep"
-	"github.com/ashlar/ashlar/internal/verdict"
+	"github.com/ashlar/ashlar/internal/cluster/livecluster"
+	"github.com/ashlar/ashlar/internal/health/verdict"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
-	"github.com/ashlar/ashlar/internal/livecluster"
-	"github.com/ashlar/ashlar/internal/verdict"
+	"github.com/ashlar/ashlar/internal/cluster/livecluster"
+	"github.com/ashlar/ashlar/internal/health/verdict"
 	"github.com/ashlar/ashlar/protocol"
 )
 

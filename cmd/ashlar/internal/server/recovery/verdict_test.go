@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/verdict"
+	"github.com/ashlar/ashlar/internal/health/verdict"
 )
 
 func changesAnything(v verdict.Verdict) bool {

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/verdict"
+	"github.com/ashlar/ashlar/internal/health/verdict"
 	"github.com/ashlar/ashlar/protocol"
 )
 

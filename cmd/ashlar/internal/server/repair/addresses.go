@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
-	"github.com/ashlar/ashlar/internal/union"
+	"github.com/ashlar/ashlar/internal/text/union"
 )
 
 // otherAdminAddresses returns the admin addresses of other machines' metaservers, as the login lists them.

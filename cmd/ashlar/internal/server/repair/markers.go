@@ -10,9 +10,9 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
-	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/hostport"
-	"github.com/ashlar/ashlar/internal/securerandom"
+	"github.com/ashlar/ashlar/internal/network/hostport"
+	"github.com/ashlar/ashlar/internal/security/atrest"
+	"github.com/ashlar/ashlar/internal/security/securerandom"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

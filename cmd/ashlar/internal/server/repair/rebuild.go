@@ -11,10 +11,10 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/backup"
-	"github.com/ashlar/ashlar/internal/durablefile"
-	"github.com/ashlar/ashlar/internal/livecluster"
-	"github.com/ashlar/ashlar/internal/metadamage"
-	"github.com/ashlar/ashlar/internal/verdict"
+	"github.com/ashlar/ashlar/internal/cluster/livecluster"
+	"github.com/ashlar/ashlar/internal/disk/durablefile"
+	"github.com/ashlar/ashlar/internal/health/metadamage"
+	"github.com/ashlar/ashlar/internal/health/verdict"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/protocol"
 )

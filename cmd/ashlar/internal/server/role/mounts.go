@@ -9,9 +9,9 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
-	"github.com/ashlar/ashlar/internal/hung"
-	"github.com/ashlar/ashlar/internal/mount"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/disk/hung"
+	"github.com/ashlar/ashlar/internal/disk/mount"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 )
 
 // A server without any of its disks finds only empty folders. With a join token it would begin anew there, on the system

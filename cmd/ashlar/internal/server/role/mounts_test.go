@@ -10,7 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
-	"github.com/ashlar/ashlar/internal/mount"
+	"github.com/ashlar/ashlar/internal/disk/mount"
 )
 
 // An operator restores a backup beside the dead disk, and mistypes the recovery key.

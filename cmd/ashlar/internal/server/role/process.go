@@ -17,8 +17,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
-	"github.com/ashlar/ashlar/internal/durablefile"
-	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/disk/durablefile"
+	"github.com/ashlar/ashlar/internal/disk/hung"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

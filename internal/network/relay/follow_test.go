@@ -1,0 +1,107 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/network/probe"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+func TestAFailedCallHasItsLinkFollowed(t *testing.T) {
+	for name, c := range map[string]struct {
+		takes  time.Duration
+		err    error
+		relays []string
+		state  pb.Link_State
+		reason pb.Link_Reason
+	}{
+		"a slow disk":         {},
+		"a firewall":          {time.Hour, &net.OpError{Op: "dial", Err: os.ErrDeadlineExceeded}, nil, pb.Link_BROKEN, pb.Link_TIMEOUT},
+		"a closed port":       {0, syscall.ECONNREFUSED, nil, pb.Link_BROKEN, pb.Link_REFUSED},
+		"a smaller MTU":       {time.Hour, os.ErrDeadlineExceeded, nil, pb.Link_BROKEN, pb.Link_STALLED},
+		"a slow link":         {5 * time.Second, nil, nil, pb.Link_SLOW, pb.Link_LATE},
+		"a relay that passes": {0, syscall.ECONNREFUSED, []string{"relay:1"}, pb.Link_WORKS, pb.Link_NONE},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				paths := NewPaths(func(string) []string { return c.relays }, nil)
+				defer paths.Close()
+				var isMended atomic.Bool
+				var probes atomic.Int32
+				send := func(_ context.Context, _, via string, timeout time.Duration) error {
+					probes.Add(1)
+					if via != "" || isMended.Load() {
+						return nil
+					}
+					time.Sleep(min(c.takes, timeout))
+					return c.err
+				}
+				paths.BadLinks()
+				_ = paths.DestinationOf("node:1").Watch(send, func() error { return errors.New("no response") })
+				time.Sleep(time.Minute)
+				got := append(paths.BadLinks(), nil)[0]
+				if got.GetState() != c.state || got.GetReason() != c.reason {
+					t.Errorf("the link is %v", got)
+				}
+				isMended.Store(true)
+				time.Sleep(time.Minute)
+				before := probes.Load()
+				time.Sleep(time.Hour)
+				if left := paths.BadLinks(); len(left) > 0 || probes.Load() != before {
+					t.Errorf("after the fault: %v, and %d more probes", left, probes.Load()-before)
+				}
+			})
+		})
+	}
+}
+
+func TestLinksAreFollowedWithinLimits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		paths := NewPaths(func(string) []string { return nil }, nil)
+		var probes atomic.Int32
+		fail := func(addr string) {
+			_ = paths.DestinationOf(addr).Watch(func(context.Context, string, string, time.Duration) error {
+				probes.Add(1)
+				return syscall.ECONNREFUSED
+			}, func() error { return syscall.ECONNREFUSED })
+			synctest.Wait()
+		}
+		fail("unasked:1")
+		if paths.BadLinks() != nil || probes.Load() > 0 {
+			t.Error("a link is followed although nobody has asked for it")
+		}
+		for i := range 2 * MaxBadLinks {
+			fail(string(rune('A' + i)))
+		}
+		time.Sleep(time.Minute)
+		if got := len(paths.BadLinks()); got != MaxBadLinks {
+			t.Errorf("%d links are followed", got)
+		}
+		time.Sleep(followFor)
+		if got := paths.BadLinks(); got != nil {
+			t.Errorf("links that nothing uses are still followed: %v", got)
+		}
+	})
+}
+
+func TestARealProbeWithoutAResponseHasStalled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		got := NewPaths(nil, nil).DestinationOf("node:1").measure(func(ctx context.Context, _, _ string, timeout time.Duration) error {
+			ctx, cancel := context.WithTimeout(ctx, timeout)
+			defer cancel()
+			near, _ := net.Pipe()
+			return probe.Send(ctx, near)
+		})
+		if got != pb.Link_STALLED {
+			t.Error(got)
+		}
+	})
+}
