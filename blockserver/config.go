@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/internal/folders"
 	"github.com/ashlar/ashlar/blockserver/scrub"
 	"github.com/ashlar/ashlar/blockserver/store"
-	"github.com/ashlar/ashlar/internal/block/direct"
+	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -105,7 +105,7 @@ type Config struct {
 	// the node's.
 	OtherMetrics func() prometheus.Gatherer
 	// Direct lets clients in this process reach the node without a socket. Only `ashlar server` sets it.
-	Direct *direct.Table
+	Direct *inprocess.Table
 	// OnReady, if it is set, is called by [Run] when [Server.Ready] is closed.
 	OnReady func()
 	// Beside, if it is set, runs while the server does. It must return when ctx is done.

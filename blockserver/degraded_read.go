@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/internal/pieces"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/internal/block/blockindex"
-	"github.com/ashlar/ashlar/internal/block/direct"
+	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/internal/logging/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -30,7 +30,7 @@ const (
 	orderIdleTimeout = 5 * time.Second
 )
 
-// rule names a safety rule of stripes.md or of package direct. Mutation tests (build tag "mutants") can switch it off.
+// rule names a safety rule of stripes.md or of package inprocess. Mutation tests (build tag "mutants") can switch it off.
 type rule string
 
 const (
@@ -44,8 +44,8 @@ func (s *Server) newFetcher(memory int64, shared *semaphore.Weighted, timeout ti
 	return pieces.New(pieces.Config{
 		Store: s.store, Client: s.peers, Self: s.cfg.Advertise, Patience: timeout, Memory: memory, Charge: s.charge,
 		Shared: shared, ChargeStripe: s.memory.chargeStripe, Indexes: s.cfg.SharedMemory.indexes, Direct: s.cfg.Direct,
-		Caller: func() direct.Caller {
-			return direct.Caller{Cluster: s.store.Cluster(), Trust: s.cfg.trust, IsNode: true}
+		Caller: func() inprocess.Caller {
+			return inprocess.Caller{Cluster: s.store.Cluster(), Trust: s.cfg.trust, IsNode: true}
 		},
 		Report: func(ctx context.Context, h protocol.Hash, node protocol.NodeID) {
 			s.reportCopy(ctx, h, node, protocol.HashMismatch)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/internal/block/blockindex"
-	"github.com/ashlar/ashlar/internal/block/direct"
+	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/internal/block/parity"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -16,7 +16,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
-// The safety rules for in-process calls (package direct), which mutation tests switch off.
+// The safety rules for in-process calls (package inprocess), which mutation tests switch off.
 const (
 	directNeedsNoPass   rule = "DirectNeedsNoPass"
 	directChecksVersion rule = "DirectChecksVersion"
@@ -38,8 +38,8 @@ func (n *directNode) meetingWith(caller *trust.Source) *trust.Meeting {
 	return found.(*trust.Meeting)
 }
 
-// Put implements direct.Node.
-func (n *directNode) Put(from direct.Caller, b direct.Block) (ack *pb.Ack, err error) {
+// Put implements inprocess.Node.
+func (n *directNode) Put(from inprocess.Caller, b inprocess.Block) (ack *pb.Ack, err error) {
 	s := n.s
 	err = n.serve("put", from, b.Hash, len(b.Frames), func(ctx context.Context) error {
 		if _, err := s.requireRegistration(); err != nil {
@@ -67,14 +67,14 @@ func (n *directNode) Put(from direct.Caller, b direct.Block) (ack *pb.Ack, err e
 	return ack, err
 }
 
-// Get implements direct.Node.
-func (n *directNode) Get(from direct.Caller, h protocol.Hash, dst []byte) ([]byte, error) {
+// Get implements inprocess.Node.
+func (n *directNode) Get(from inprocess.Caller, h protocol.Hash, dst []byte) ([]byte, error) {
 	frames, _, err := n.GetRange(from, h, blockindex.Range{}, dst)
 	return frames, err
 }
 
-// GetRange implements direct.Node.
-func (n *directNode) GetRange(from direct.Caller, h protocol.Hash, r blockindex.Range, dst []byte) (body []byte, isRange bool, err error) {
+// GetRange implements inprocess.Node.
+func (n *directNode) GetRange(from inprocess.Caller, h protocol.Hash, r blockindex.Range, dst []byte) (body []byte, isRange bool, err error) {
 	s := n.s
 	err = n.serve("get", from, h, cap(dst), func(ctx context.Context) error {
 		block, err := s.store.Get(ctx, h)
@@ -97,7 +97,7 @@ func (n *directNode) GetRange(from direct.Caller, h protocol.Hash, r blockindex.
 
 // serve authorizes the caller and runs fn, which uses size bytes of the caller's memory. Only a success is recorded in
 // the metrics: a failed call is retried over HTTP and recorded then.
-func (n *directNode) serve(name string, from direct.Caller, h protocol.Hash, size int, fn func(context.Context) error) error {
+func (n *directNode) serve(name string, from inprocess.Caller, h protocol.Hash, size int, fn func(context.Context) error) error {
 	s, roles := n.s, trusted
 	if !s.leftOut.enforces(directNeedsNoPass) {
 		roles = trust.Anybody

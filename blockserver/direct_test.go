@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/block/blockindex"
 	"github.com/ashlar/ashlar/internal/block/blockzstd"
-	"github.com/ashlar/ashlar/internal/block/direct"
+	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -22,9 +22,9 @@ import (
 type directBed struct {
 	*node
 	authority *trusttest.Authority
-	operator  direct.Caller
+	operator  inprocess.Caller
 	plain     []byte
-	block     direct.Block
+	block     inprocess.Block
 }
 
 func newDirectBed(t *testing.T) *directBed {
@@ -34,7 +34,7 @@ func newDirectBed(t *testing.T) *directBed {
 	sent := secret.For(7)
 	meta.giveKeys(&pb.NodeKeysAnswer{First: sent.First, Present: sent.Present, PassKeys: sent.Pass, ClaimKeys: sent.Claim})
 	cfg := configFor(t, meta.addr)
-	cfg.TLS, cfg.PassNotice, cfg.keysEvery, cfg.Direct = b.authority.Issue(trust.Block), time.Nanosecond, 10*time.Millisecond, &direct.Table{}
+	cfg.TLS, cfg.PassNotice, cfg.keysEvery, cfg.Direct = b.authority.Issue(trust.Block), time.Nanosecond, 10*time.Millisecond, &inprocess.Table{}
 	b.node = startNode(t, cfg)
 	b.waitReady()
 	wait.Until(t, "the node has its keys", func() bool { return b.keys.Load().asksForPasses() })
@@ -44,12 +44,12 @@ func newDirectBed(t *testing.T) *directBed {
 	return b
 }
 
-func directBlock(t testing.TB, plain []byte) direct.Block {
-	return direct.Block{Hash: protocol.HashOf(plain), Version: protocol.Version{Generation: 1, Counter: 60}, PlainSize: len(plain), Frames: compress(t, plain)}
+func directBlock(t testing.TB, plain []byte) inprocess.Block {
+	return inprocess.Block{Hash: protocol.HashOf(plain), Version: protocol.Version{Generation: 1, Counter: 60}, PlainSize: len(plain), Frames: compress(t, plain)}
 }
 
-func (b *directBed) callerWith(role trust.Roles) direct.Caller {
-	return direct.Caller{Cluster: b.store.Cluster(), Trust: trusttest.Open(b.t, b.authority.Issue(role))}
+func (b *directBed) callerWith(role trust.Roles) inprocess.Caller {
+	return inprocess.Caller{Cluster: b.store.Cluster(), Trust: trusttest.Open(b.t, b.authority.Issue(role))}
 }
 
 func wantRefusal(err error, kind protocol.Kind) error {
@@ -104,7 +104,7 @@ func TestDirect(t *testing.T) {
 		t.Errorf("got %d bytes, %v", len(frames), err)
 	}
 	b.wantNoLease()
-	refuses := func(what string, from direct.Caller, kind protocol.Kind) {
+	refuses := func(what string, from inprocess.Caller, kind protocol.Kind) {
 		t.Helper()
 		_, put := n.Put(from, b.block)
 		_, get := n.Get(from, b.block.Hash, make([]byte, 0, 1))
@@ -112,8 +112,8 @@ func TestDirect(t *testing.T) {
 			t.Errorf("%s: put: %v; get: %v", what, put, get)
 		}
 	}
-	refuses("another cluster", direct.Caller{Cluster: protocol.ID{9}, Trust: b.operator.Trust}, protocol.WrongCluster)
-	refuses("no certificate", direct.Caller{Cluster: b.operator.Cluster}, protocol.Unauthorized)
+	refuses("another cluster", inprocess.Caller{Cluster: protocol.ID{9}, Trust: b.operator.Trust}, protocol.WrongCluster)
+	refuses("no certificate", inprocess.Caller{Cluster: b.operator.Cluster}, protocol.Unauthorized)
 	discharge, err := b.charge(DefaultMaxMemory)
 	if err != nil {
 		t.Fatal(err)
@@ -133,7 +133,7 @@ func TestDirectPutIsNotHashed(t *testing.T) {
 	n := startReady(t)
 	block, other := directBlock(t, randomBytes(1, 1000)), randomBytes(2, 1000)
 	block.Hash = protocol.HashOf(other)
-	if _, err := n.local.Put(direct.Caller{Cluster: n.store.Cluster()}, block); err != nil {
+	if _, err := n.local.Put(inprocess.Caller{Cluster: n.store.Cluster()}, block); err != nil {
 		t.Fatal(err)
 	}
 	n.wantKind(n.do(http.MethodGet, pathOf(other), nil), protocol.Quarantined)
@@ -144,7 +144,7 @@ func TestSurveyReadsDirectly(t *testing.T) {
 	t.Parallel()
 	b := newStripeBed(t)
 	cfg := configFor(t, b.meta.addr)
-	cfg.Direct = &direct.Table{}
+	cfg.Direct = &inprocess.Table{}
 	parityNode, order := startNode(t, cfg), b.parityOrder()
 	parityNode.waitReady()
 	for i, piece := range order.Recipe.Pieces {
@@ -172,7 +172,7 @@ func TestDirectRange(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, configFor(t, newRegistrar(t).addr))
 	n.waitReady()
-	from, r := direct.Caller{Cluster: n.store.Cluster()}, blockindex.Cover(200_000, 200_001, 300_000)
+	from, r := inprocess.Caller{Cluster: n.store.Cluster()}, blockindex.Cover(200_000, 200_001, 300_000)
 	for _, level := range []uint32{4, 5} {
 		plain := randomBytes(1, 300_000+int(level))
 		block := directBlock(t, plain)

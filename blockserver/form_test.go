@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/block/direct"
+	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -32,7 +32,7 @@ func TestClaimNamesTheFormOfTheFile(t *testing.T) {
 			func(plain, frames []byte) *pb.Ack {
 				block := directBlock(t, plain)
 				block.Frames, block.IsPiece, block.Form = frames, true, protocol.FormOf(frames)
-				ack, err := n.local.Put(direct.Caller{Cluster: n.store.Cluster()}, block)
+				ack, err := n.local.Put(inprocess.Caller{Cluster: n.store.Cluster()}, block)
 				if err != nil {
 					t.Fatal(name, err)
 				}

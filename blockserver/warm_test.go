@@ -7,7 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
-	"github.com/ashlar/ashlar/internal/block/direct"
+	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -54,7 +54,7 @@ func TestOnlyWarmCopiesStayInThePageCache(t *testing.T) {
 	for warm, plain := range map[bool][]byte{false: randomBytes(3, size), true: randomBytes(4, size)} {
 		block := directBlock(t, plain)
 		block.Warm = warm
-		if _, err := n.local.Put(direct.Caller{Cluster: n.store.Cluster()}, block); err != nil {
+		if _, err := n.local.Put(inprocess.Caller{Cluster: n.store.Cluster()}, block); err != nil {
 			t.Fatal(err)
 		}
 		check("direct", warm)

@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/client/internal/blocks"
 	"github.com/ashlar/ashlar/client/internal/cut"
 	"github.com/ashlar/ashlar/client/internal/meta"
-	"github.com/ashlar/ashlar/internal/block/direct"
+	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/internal/logging/loglimit"
 	"github.com/ashlar/ashlar/internal/network/relay"
 	"github.com/ashlar/ashlar/internal/text/confignames"
@@ -107,7 +107,7 @@ type Config struct {
 	// Client.Metaservers has changed. The client asks at least once a minute. nil means no call.
 	MetaserversChanged func(addresses []string)
 	// Direct has blockservers in this process, which the client reaches without a socket. Only `ashlar server` sets it.
-	Direct *direct.Table
+	Direct *inprocess.Table
 	// WrapConn gets each new TCP connection to a server, before TLS begins, and returns the one to use.
 	// It is called from any goroutine. Unless the result is a syscall.Conn, the client cannot see that a
 	// server has closed an idle connection. nil means no call.

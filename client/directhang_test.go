@@ -11,14 +11,14 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/block/direct"
+	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // hangingNode is a node in the client's process. Its calls hang until the test ends, or after refuse they go over HTTP.
 type hangingNode struct {
-	direct.Node
+	inprocess.Node
 	t *testing.T
 
 	mu      sync.Mutex
@@ -40,7 +40,7 @@ func (n *hangingNode) hang(resume func()) error {
 	return errors.New("use HTTP")
 }
 
-func (n *hangingNode) Put(_ direct.Caller, b direct.Block) (*pb.Ack, error) {
+func (n *hangingNode) Put(_ inprocess.Caller, b inprocess.Block) (*pb.Ack, error) {
 	given := bytes.Clone(b.Frames)
 	return nil, n.hang(func() {
 		if !bytes.Equal(b.Frames, given) {
@@ -49,7 +49,7 @@ func (n *hangingNode) Put(_ direct.Caller, b direct.Block) (*pb.Ack, error) {
 	})
 }
 
-func (n *hangingNode) Get(_ direct.Caller, _ protocol.Hash, dst []byte) ([]byte, error) {
+func (n *hangingNode) Get(_ inprocess.Caller, _ protocol.Hash, dst []byte) ([]byte, error) {
 	return nil, n.hang(func() { clear(dst[:cap(dst)]) })
 }
 
@@ -83,7 +83,7 @@ func TestDirectCallOutlivesCaller(t *testing.T) {
 		t.Fatal(err)
 	}
 	connect := func(t *testing.T) (*world, *hangingNode) {
-		node, table := &hangingNode{t: t}, &direct.Table{}
+		node, table := &hangingNode{t: t}, &inprocess.Table{}
 		table.Add(status.GetNodes()[0].GetAddress(), node)
 		return &world{t: t, c: shared.Open(client.Config{Direct: table}), rng: shared.rng, bucket: shared.bucket}, node
 	}

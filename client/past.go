@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/protocol"
@@ -72,12 +72,12 @@ func AcceptIncomplete() Option {
 
 // checkDated refuses a change that reads object versions at a time, until the upgrade is finalized.
 func (c *Client) checkDated(ctx context.Context, at Version) error {
-	if !dated.Is(at) {
+	if !pointintime.Is(at) {
 		return nil
 	}
-	err := c.requireLevel(ctx, dated.Level, "")
+	err := c.requireLevel(ctx, pointintime.Level, "")
 	if protocol.KindOf(err) == protocol.Unsupported {
-		return featurelevel.Check("a restore or a copy from the object versions of a time", dated.Level, c.level.Load())
+		return featurelevel.Check("a restore or a copy from the object versions of a time", pointintime.Level, c.level.Load())
 	}
 	return err
 }

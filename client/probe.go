@@ -7,7 +7,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/ashlar/ashlar/internal/network/probe"
+	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -24,10 +24,10 @@ func (c *Client) ProbeNode(ctx context.Context, address string) (time.Time, erro
 	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
 	defer fasthttp.ReleaseRequest(req)
 	defer fasthttp.ReleaseResponse(resp)
-	if probe.WantsPadding(ctx) {
-		probe.Pad(req)
+	if mtuprobe.WantsPadding(ctx) {
+		mtuprobe.Pad(req)
 	}
-	if err := c.probes.Do(ctx, address, probe.NodePath(ctx), req, resp); err != nil {
+	if err := c.probes.Do(ctx, address, mtuprobe.NodePath(ctx), req, resp); err != nil {
 		return time.Time{}, err
 	}
 	now, err := http.ParseTime(string(resp.Header.Peek(fasthttp.HeaderDate)))

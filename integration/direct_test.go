@@ -16,7 +16,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/servers"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/block/direct"
+	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/internal/security/securerandom"
 	"github.com/ashlar/ashlar/metaserver"
 )
@@ -26,7 +26,7 @@ import (
 func TestDirectCalls(t *testing.T) {
 	meta := servers.StartMeta(t, metaserver.Config{Dir: t.TempDir(), Bootstrap: true, Redundancy: 1, Quorum: 1})
 	defer servers.Close(t, meta)
-	endpoints, table := []string{meta.ClientAddr()}, &direct.Table{}
+	endpoints, table := []string{meta.ClientAddr()}, &inprocess.Table{}
 	node, err := blockserver.Start(t.Context(), blockserver.Config{
 		Listen: "127.0.0.1:0", Metaservers: endpoints, Data: []store.Dir{{Path: t.TempDir()}}, Direct: table, Logger: servers.Logger(t),
 	})

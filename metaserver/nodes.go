@@ -8,7 +8,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/ashlar/ashlar/internal/network/probe"
+	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/internal/security/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -61,7 +61,7 @@ func (n *nodes) SendOrders(ctx context.Context, addr string, batch *pb.OrdersReq
 func (n *nodes) probe(ctx context.Context, addr, peer string) error {
 	var req fasthttp.Request
 	req.Header.Set(fasthttp.HeaderAccept, protocol.TypeProtobuf)
-	probe.Pad(&req)
+	mtuprobe.Pad(&req)
 	path := protocol.PathStatus
 	if peer != "" {
 		path += "?peer=" + peer

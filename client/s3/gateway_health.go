@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/network/probe"
+	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -173,7 +173,7 @@ func (p *prober) join(c *client.Client, check *selfCheck) *statusProbe {
 		q := &pb.ClusterStatusRequest{}
 		if check.needsPadding(&check.paddedStatus) {
 			// A small request would also pass a link that loses large packets.
-			q.Padding = make([]byte, probe.Size)
+			q.Padding = make([]byte, mtuprobe.Size)
 		}
 		started.err = c.Ask(ctx, protocol.PathClusterStatus, q, started.status)
 		if started.err != nil {

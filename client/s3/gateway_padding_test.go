@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/network/probe"
+	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -18,7 +18,7 @@ func TestOnlyAnIdleHealthyGatewaySendsSmallProbes(t *testing.T) {
 		var padded atomic.Int32
 		var losesLargePackets atomic.Bool
 		send := func(ctx context.Context, _ string) (time.Duration, error) {
-			if !probe.WantsPadding(ctx) {
+			if !mtuprobe.WantsPadding(ctx) {
 				return 0, nil
 			}
 			padded.Add(1)
@@ -35,7 +35,7 @@ func TestOnlyAnIdleHealthyGatewaySendsSmallProbes(t *testing.T) {
 			}
 			return last
 		}
-		if err := checkFor(3*probe.IdleEvery - time.Minute); err != nil || padded.Load() != 3 {
+		if err := checkFor(3*mtuprobe.IdleEvery - time.Minute); err != nil || padded.Load() != 3 {
 			t.Fatalf("an idle gateway has sent %d padded probes: %v", padded.Load(), err)
 		}
 		losesLargePackets.Store(true)
@@ -43,7 +43,7 @@ func TestOnlyAnIdleHealthyGatewaySendsSmallProbes(t *testing.T) {
 		if checkFor(2*passMemory) == nil {
 			t.Error("a gateway with clients has not noticed the fault at once")
 		}
-		if checkFor(3*probe.IdleEvery) == nil {
+		if checkFor(3*mtuprobe.IdleEvery) == nil {
 			t.Error("the gateway is ready again, because its clients have left")
 		}
 		losesLargePackets.Store(false)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/network/hostport"
-	"github.com/ashlar/ashlar/internal/network/probe"
+	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/internal/s3/sigv4"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -77,7 +77,7 @@ func (g *Gateway) probeNode(ctx context.Context, address string) (time.Duration,
 // needsPadding reports whether a check is to carry large packets. Only an idle gateway whose last padded check has passed
 // sends small ones for a while.
 func (c *selfCheck) needsPadding(passed *atomic.Pointer[time.Time]) bool {
-	return isWithin(c.served.Load(), probe.IdleEvery) || !isWithin(passed.Load(), probe.IdleEvery)
+	return isWithin(c.served.Load(), mtuprobe.IdleEvery) || !isWithin(passed.Load(), mtuprobe.IdleEvery)
 }
 
 func (c *selfCheck) noteRequest(s *Served) {
@@ -201,7 +201,7 @@ func (c *selfCheck) runSurvey(s *survey, send probeFunc) {
 	if isPadded {
 		c.paddedSurvey.Store(nil)
 	} else {
-		ctx = probe.WithoutPadding(ctx)
+		ctx = mtuprobe.WithoutPadding(ctx)
 	}
 	for _, addresses := range s.machines {
 		probes.Go(func() {

@@ -4,12 +4,13 @@ import (
 	"go/ast"
 	"go/token"
 	"go/types"
+	"slices"
 	"strings"
 )
 
 // PureRooms are the packages that the Purity rule applies to, without their subpackages.
 var PureRooms = []string{
-	"internal/health/verdict", "internal/backup/exportaccess", "internal/logging/auditlog", "internal/backup/dated",
+	"internal/health/verdict", "internal/backup/exportaccess", "internal/logging/auditlog", "internal/backup/pointintime",
 	"internal/cluster/featurelevel", "internal/backup/fingerprint", "internal/cluster/splitbrain", "internal/security/identities",
 	"internal/network/links", "internal/cluster/pbversion", "internal/text", "protocol", "protocol/access", "protocol/lifecycle",
 	"protocol/retention", "metaserver/state", "metaserver/state/placement", "metaserver/schedule", "metaserver/dispatch/nodememory",
@@ -65,12 +66,7 @@ func CheckPurity(t *Tree, p *Package, info *types.Info) []Finding {
 
 func isPureImport(imported string) bool {
 	if ours, ok := strings.CutPrefix(imported, Module+"/"); ok {
-		return isInAny(ours, []string{
-			"protocol/pb", "protocol/access", "protocol/lifecycle", "protocol/retention", "metaserver/internal/gc", "metaserver/state",
-			"metaserver/schedule", "internal/backup/exportaccess", "internal/cluster/featurelevel", "internal/backup/fingerprint", "internal/security/identities", "internal/network/links",
-			"internal/logging/auditlog", "internal/backup/dated", "internal/cluster/pbversion", "internal/text",
-		}) ||
-			ours == "protocol"
+		return slices.Contains(PureRooms, ours) || isInAny(ours, []string{"protocol/pb", "metaserver/state/record"})
 	}
 	return pureStd[imported] || isInAny(imported, pureForeign)
 }

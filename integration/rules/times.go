@@ -13,7 +13,7 @@ func CheckTimes(t *Tree) []Finding {
 	var out []Finding
 	for _, p := range t.Packages {
 		p.eachOwnFile(func(f *File) {
-			if strings.HasPrefix(f.Path, "integration/") || strings.HasPrefix(f.Path, "internal/text/") {
+			if strings.HasPrefix(f.Path, "integration/") || p.Dir == "internal/text" {
 				return
 			}
 			ast.Inspect(f.Syntax, func(n ast.Node) bool {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -30,9 +30,9 @@ func Time(t time.Time) string {
 	return t.Format(timeLayout)
 }
 
-// Moment returns "version 1.4711" for a log version, and the time in UTC for a version that stands for one (package dated).
+// Moment returns "version 1.4711" for a log version, and the time in UTC for a version that stands for one (package pointintime).
 func Moment(v protocol.Version) string {
-	if t, ok := dated.Parse(v); ok {
+	if t, ok := pointintime.Parse(v); ok {
 		return Time(time.Unix(t.Second, 0).UTC())
 	}
 	return "version " + v.String()

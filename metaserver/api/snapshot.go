@@ -3,7 +3,7 @@ package api
 import (
 	"context"
 
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -94,7 +94,7 @@ func (d *decider) findPastAccess(bucket, name string, at protocol.Version) (id s
 		return stored, err
 	}
 	// Apply may find a newer object: it may know a later log version, and a time may not have passed yet.
-	if state.PresentVersion(d.cluster).Less(at) || dated.Is(at) {
+	if state.PresentVersion(d.cluster).Less(at) || pointintime.Is(at) {
 		if _, err := findStored(""); err != nil {
 			return "", nil, err
 		}

@@ -4,14 +4,14 @@ import (
 	"context"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/network/probe"
+	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/internal/network/relay"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // settleTime is how long a node must have responded before the reports of others about it count. After its restart, they
-// need up to probe.Patience, a pause and one more report to learn that it is back.
+// need up to mtuprobe.Patience, a pause and one more report to learn that it is back.
 const settleTime = 30 * time.Second
 
 // ResolveLinks returns those of the links, reported by address, that lead to a node which this leader reaches, with the
@@ -59,7 +59,7 @@ func (l *leading) checkLateness(ctx context.Context, p ping) {
 	if l.cfg.Probe == nil || !l.sight.beginTiming(p.node) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, probe.Patience)
+	ctx, cancel := context.WithTimeout(ctx, mtuprobe.Patience)
 	defer cancel()
 	l.sight.endTiming(p.node, l.cfg.Probe(ctx, p.address, "") == nil)
 }

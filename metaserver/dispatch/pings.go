@@ -7,7 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/network/links"
-	"github.com/ashlar/ashlar/internal/network/probe"
+	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/metaserver/dispatch/nodememory"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -224,7 +224,7 @@ func (s *sight) beginPing(n protocol.NodeID, address string, now time.Time) (pro
 	at.address, at.asked = address, now
 	at.pings++
 	every := idleProbeEvery
-	if now.Sub(s.stored) < probe.IdleEvery {
+	if now.Sub(s.stored) < mtuprobe.IdleEvery {
 		every = probeEvery
 	}
 	return at.pings%every == probeEvery%every || !at.link.IsSteady()

@@ -7,7 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/network/hostport"
-	"github.com/ashlar/ashlar/internal/network/probe"
+	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -20,7 +20,7 @@ const (
 	// Every probeEvery-th ping is followed by a large probe while blocks are being stored, and every idleProbeEvery-th
 	// otherwise. After a failed ping or order, each is.
 	probeEvery     = 5
-	idleProbeEvery = int(probe.IdleEvery / DefaultPingEvery)
+	idleProbeEvery = int(mtuprobe.IdleEvery / DefaultPingEvery)
 	// suspectFor is how long the checks of a suspect may fail. It outlasts an election and the registration of a node.
 	suspectFor = 10 * time.Second
 	// probeTimeout exceeds that of a dial, so that a connection that is never made does not look like a stall.

@@ -3,7 +3,7 @@ package state
 import (
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -250,7 +250,7 @@ type FormerAccess struct {
 func FindFormerAccess(r Reader, c *record.Cluster, bucket string, at *pb.Version) (*FormerAccess, error) {
 	a, former := readingApplier(r, c), &FormerAccess{}
 	var d *record.DeletedBucket
-	if at == nil || dated.Is(VersionFromPB(at)) || a.readOwnVersions(bucket).contains(at) {
+	if at == nil || pointintime.Is(VersionFromPB(at)) || a.readOwnVersions(bucket).contains(at) {
 		if d, former.IsShown = a.findShownDeleted(bucket), true; d == nil {
 			return nil, a.err
 		}

@@ -3,7 +3,7 @@ package state
 import (
 	"cmp"
 
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -27,7 +27,7 @@ func (a *applier) findReturning(bucket string, t *record.Trashed) (*record.Delet
 
 // findRestored returns the deleted bucket that a restore to a version would recreate, or nil.
 func (a *applier) findRestored(bucket string, at *pb.Version) (*record.DeletedBucket, error) {
-	if a.level() < 4 || dated.Is(VersionFromPB(at)) { // Object versions always belong to the current bucket.
+	if a.level() < 4 || pointintime.Is(VersionFromPB(at)) { // Object versions always belong to the current bucket.
 		return nil, nil
 	}
 	d, err := a.findLastDeletion(bucket, at)
@@ -88,7 +88,7 @@ func (a *applier) beginReturn(job *record.PrefixJob, d *record.DeletedBucket) {
 		a.bringBucketBack(job.Bucket, d)
 	}
 	at := VersionFromPB(job.Copy.At)
-	if row := a.bucketRow(job.Bucket); row.Returned != nil && at.Less(VersionFromPB(row.Created)) && !dated.Is(at) {
+	if row := a.bucketRow(job.Bucket); row.Returned != nil && at.Less(VersionFromPB(row.Created)) && !pointintime.Is(at) {
 		job.Copy.BucketReturn = &pb.BucketReturn{
 			LacksNotifications: row.Returned.LacksNotifications && !HasSetting(row, kindNotifications),
 			LacksOldSettings:   row.Returned.LacksOldSettings && row.SettingKinds == 0,

@@ -3,7 +3,7 @@ package state
 import (
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -115,7 +115,7 @@ func (a *applier) copyPrefixStep(q *record.CopyPrefixStep) *record.Result {
 	out := &record.PrefixStepResult{Stale: true}
 	if job := a.admitStep(VersionFromPB(q.Job)); job.GetCopy() != nil {
 		s := &copyStep{applier: a, job: job, redundancy: a.bucketRedundancy(job.Copy.ToBucket), budget: int(q.Count)}
-		a.keepsNullVersions = a.level() >= dated.Level && job.Copy.Restore != nil && job.Copy.BucketReturn == nil
+		a.keepsNullVersions = a.level() >= pointintime.Level && job.Copy.Restore != nil && job.Copy.BucketReturn == nil
 		out = s.run()
 		a.keepsNullVersions = false
 	}

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"cmp"
 
-	"github.com/ashlar/ashlar/internal/backup/dated"
 	"github.com/ashlar/ashlar/internal/backup/exportaccess"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -101,7 +101,7 @@ func (a *applier) takeSnapshot(bucket string, s *pb.Snapshot) error {
 			bucket, t.Snapshots)
 	}
 	if s.At != nil {
-		if !a.readOwnVersions(bucket).contains(s.At) && !dated.Is(VersionFromPB(s.At)) {
+		if !a.readOwnVersions(bucket).contains(s.At) && !pointintime.Is(VersionFromPB(s.At)) {
 			return FormerPastError(bucket)
 		}
 		if err := CheckReadable(a, a.cluster, bucket, VersionFromPB(s.At)); err != nil && a.m.enforces(SnapshotIsReadable) {

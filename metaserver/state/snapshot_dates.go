@@ -3,7 +3,7 @@ package state
 import (
 	"encoding/binary"
 
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -126,7 +126,7 @@ func resolveByTrash(r Reader, cluster *record.Cluster, q *pb.PastVersionRequest)
 		if VersionFromPB(at).Less(VersionFromPB(horizon.GetVersion())) {
 			break
 		}
-		incomplete, err := listLostTimes(cluster, unit).admit(r, q, dated.At(date))
+		incomplete, err := listLostTimes(cluster, unit).admit(r, q, pointintime.At(date))
 		if err != nil {
 			return nil, err
 		}

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -169,7 +169,7 @@ func CheckReadable(r Reader, c *record.Cluster, bucket string, at protocol.Versi
 	switch from, end := VersionFromPB(horizon.GetVersion()), VersionFromPB(c.Past.GetPreviousEnd()); {
 	case err != nil || errRow != nil:
 		return cmp.Or(err, errRow)
-	case at.Less(from) && dated.Is(at):
+	case at.Less(from) && pointintime.Is(at):
 		return protocol.Errorf(protocol.BeyondHorizon,
 			"only its object versions have bucket %s as of %s, and a snapshot or a fork needs the trash or another snapshot; copy that state with `ashlar cp -r --at`, or restore it",
 			bucket, text.Moment(at))

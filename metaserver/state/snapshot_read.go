@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -81,7 +81,7 @@ func describeNearSnapshots(r Reader, bucket string, unixMs int64) (string, error
 	next, _ := slices.BinarySearchFunc(all, unixMs, func(s *pb.Snapshot, t int64) int { return cmp.Compare(s.CreatedUnixMs, t) })
 	var near []string
 	for _, s := range all[max(next-1, 0):min(next+1, len(all))] {
-		near = append(near, s.Name+", taken at "+text.Moment(dated.At(s.CreatedUnixMs).Version()))
+		near = append(near, s.Name+", taken at "+text.Moment(pointintime.At(s.CreatedUnixMs).Version()))
 	}
 	return " You can name the nearest snapshot instead: " + strings.Join(near, ", or ") + ".", err
 }

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"cmp"
 
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -53,7 +53,7 @@ func FindAt(r Reader, bucket, name string, at protocol.Version) (found *record.O
 	if current != nil && isBefore(current.Object, at) {
 		return current.Object, nil
 	}
-	if dated.Is(at) {
+	if pointintime.Is(at) {
 		return findDated(r, bucket, name, at)
 	}
 	for _, table := range []byte(endedTables) {
@@ -171,7 +171,7 @@ type pastWalk struct {
 func newPastWalk(r Reader, bucket, prefix string, at protocol.Version) *pastWalk {
 	w := &pastWalk{bucket: bucket, at: at}
 	tables := append([]byte{tableObjects}, endedTables...)
-	if dated.Is(at) {
+	if pointintime.Is(at) {
 		tables = []byte{tableObjects, tableHistory}
 	}
 	for _, table := range tables {

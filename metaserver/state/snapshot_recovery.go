@@ -1,7 +1,7 @@
 package state
 
 import (
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -15,7 +15,7 @@ func (a *applier) noteChangeDate(before protocol.Version) {
 	isOfClient := changesHistory && a.asked.request != Leader
 	a.datesVersions = false
 	keepsHistory := a.cluster.VersioningUsed || len(a.cluster.Past.GetDates()) > 0
-	if a.level() < dated.Level || !keepsHistory || a.version() == before || a.nowUnixMs == 0 {
+	if a.level() < pointintime.Level || !keepsHistory || a.version() == before || a.nowUnixMs == 0 {
 		return
 	}
 	past := a.ensurePast()

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -25,7 +25,7 @@ func TestRecoveryRefusesTheTimesThatItLost(t *testing.T) {
 		{name: "refuted", isLossless: true, isRefuted: true, firstLost: 151},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			m, _ := newVersionedDocs(t, dated.Level)
+			m, _ := newVersionedDocs(t, pointintime.Level)
 			m.mustApply(atSecond(100, createBucketCommand("bin", nil)))
 			m.mustApply(atSecond(100, &record.Command{Body: &record.Command_PutBucket{PutBucket: &record.PutBucket{
 				Bucket: "bin", TrashKeepMs: 3_600_000, IfVersion: m.bucketInfo("bin").GetVersion(),

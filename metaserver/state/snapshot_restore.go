@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"cmp"
 
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -43,9 +43,9 @@ func (a *applier) copyPast(q *pb.CopyPastRequest) *record.Result {
 		return a.refuseWith(err)
 	}
 	// The sources of such a job could still change, and it would copy its own copies.
-	if t, ok := dated.Parse(at); ok && t.Second > a.nowUnixMs/1000 {
+	if t, ok := pointintime.Parse(at); ok && t.Second > a.nowUnixMs/1000 {
 		return a.refuse(protocol.InvalidArgument, "%s is in the future, because the cluster's time is %s; give an earlier time",
-			text.Moment(at), text.Moment(dated.At(a.nowUnixMs).Version()))
+			text.Moment(at), text.Moment(pointintime.At(a.nowUnixMs).Version()))
 	}
 	job := &record.PrefixJob{
 		Bucket: q.Bucket, Prefix: q.Prefix,
@@ -181,7 +181,7 @@ func (s *copyStep) attributesOfTarget(source *record.Object) *pb.Attributes {
 	}
 	row := s.bucketRow(c.PastBucket)
 	at := AttributesOf(row, source)
-	predates := VersionFromPB(c.At).Less(VersionFromPB(row.Adopted)) && !dated.Is(VersionFromPB(c.At))
+	predates := VersionFromPB(c.At).Less(VersionFromPB(row.Adopted)) && !pointintime.Is(VersionFromPB(c.At))
 	if c.Restore == nil || predates {
 		at = onlyTags(at)
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -31,7 +31,7 @@ func (a *applier) rowsOfVersions() (rows int) {
 	if a.level() >= 7 {
 		rows += rowsOfInline
 	}
-	if a.level() >= dated.Level && a.cluster.VersioningUsed {
+	if a.level() >= pointintime.Level && a.cluster.VersioningUsed {
 		rows += rowsOfGaps
 	}
 	if a.cluster.Feeds > 0 {

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -49,7 +49,7 @@ func (a *applier) beginGaps() {
 // followVersioning begins a bucket's record when it gets versioning, and ends it when the bucket is deleted. row is about to
 // be stored.
 func (a *applier) followVersioning(bucket string, row *record.Bucket) {
-	if a.level() < dated.Level || HasVersioning(row) == HasVersioning(a.bucketRow(bucket)) {
+	if a.level() < pointintime.Level || HasVersioning(row) == HasVersioning(a.bucketRow(bucket)) {
 		return
 	}
 	t, now := a.timelineOf(bucket), a.nowUnixMs/1000
@@ -65,7 +65,7 @@ func (a *applier) followVersioning(bucket string, row *record.Bucket) {
 
 // recordsGaps reports whether changes of a bucket have to keep its record.
 func (a *applier) recordsGaps(bucket string) bool {
-	return a.level() >= dated.Level && a.cluster.VersioningUsed && HasVersioning(a.peekBucketRow(bucket))
+	return a.level() >= pointintime.Level && a.cluster.VersioningUsed && HasVersioning(a.peekBucketRow(bucket))
 }
 
 // changeVersionsPast lets change modify the record of a bucket.
@@ -96,7 +96,7 @@ func (a *applier) dateChange(bucket string) int64 {
 // dateVersion decides from when the new version or delete marker o counts. An imported one counts from its own date. One
 // that only keeps an old date, as after an undelete, counts from now.
 func (a *applier) dateVersion(bucket, name string, o *record.Object) {
-	if a.level() < dated.Level {
+	if a.level() < pointintime.Level {
 		return
 	}
 	date := a.dateChange(bucket)
@@ -201,7 +201,7 @@ func readGaps(r Reader, c *record.Cluster, bucket string) (gapList, error) {
 	t, err := readTimeline(r, bucket)
 	p := versionsPastOf(c, t)
 	gaps := slices.Concat(p.Gaps, c.Past.GetLost(), gapList{{Cause: record.VersionGap_BEFORE, Last: p.FirstSecond - 1}})
-	if c.Settings.GetFeatureLevel() < dated.Level {
+	if c.Settings.GetFeatureLevel() < pointintime.Level {
 		gaps = gapList{{Cause: record.VersionGap_NOT_FINALIZED, Last: endOfTime}}
 	}
 	isImporting, errImport := hasRows(r, keyCursor(bucket, protocol.UnfinishedImportCursor))

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/metaserver/table"
@@ -24,7 +24,7 @@ func purgeCommand(bucket, name, id string) *record.Command {
 	}}}
 }
 
-func restoreSecondCommand(bucket string, t dated.Time) *record.Command {
+func restoreSecondCommand(bucket string, t pointintime.Time) *record.Command {
 	return &record.Command{Body: &record.Command_CopyPast{CopyPast: &pb.CopyPastRequest{
 		Bucket: bucket, ToBucket: bucket, At: versionPB(t.Version()), Restore: &pb.Restore{},
 	}}}
@@ -38,8 +38,8 @@ func sampleGaps() []*record.Command {
 		atSecond(130, inlineCommit("gaps", "a", "second")),
 		atSecond(125, inlineCommit("gaps", "a", "late")),
 		atSecond(140, purgeCommand("gaps", "a", protocol.NullVersionID)),
-		atSecond(150, restoreSecondCommand("gaps", dated.Time{Second: 125})),
-		atSecond(150, restoreSecondCommand("gaps", dated.Time{Second: 135})),
+		atSecond(150, restoreSecondCommand("gaps", pointintime.Time{Second: 125})),
+		atSecond(150, restoreSecondCommand("gaps", pointintime.Time{Second: 135})),
 		atSecond(160, &record.Command{Body: &record.Command_StartGeneration{StartGeneration: &record.StartGeneration{Generation: 80, HasRun: true}}}),
 	}
 }
@@ -70,13 +70,13 @@ func newVersionedDocs(t *testing.T, level uint32) (*machine, *trafficTable) {
 
 func TestTimeOfNameWithManyVersionsReadsFewRows(t *testing.T) {
 	const versions = 3000
-	m, traffic := newVersionedDocs(t, dated.Level)
+	m, traffic := newVersionedDocs(t, pointintime.Level)
 	for i := range int64(versions) {
 		m.mustApply(atSecond(101+i, inlineCommit("docs", "a", fmt.Sprint(i))))
 	}
 	for i := int64(-1); i < versions; i += 7 {
 		traffic.scanned = 0
-		page, err := state.ListObjects(traffic, &pb.ListRequest{Bucket: "docs", At: versionPB(dated.Time{Second: 102 + i}.Version())})
+		page, err := state.ListObjects(traffic, &pb.ListRequest{Bucket: "docs", At: versionPB(pointintime.Time{Second: 102 + i}.Version())})
 		isRight := i < 0 && len(page.GetObjects()) == 0 || len(page.GetObjects()) == 1 && page.Objects[0].ModifiedUnixMs == (101+i)*1000
 		if err != nil || !isRight || traffic.scanned > 50 {
 			t.Fatalf("version %d: %v, %v, after %d rows", i, page, err, traffic.scanned)
@@ -85,7 +85,7 @@ func TestTimeOfNameWithManyVersionsReadsFewRows(t *testing.T) {
 }
 
 func TestManyGapsAreMergedAndNoneIsLost(t *testing.T) {
-	m, _ := newVersionedDocs(t, dated.Level)
+	m, _ := newVersionedDocs(t, pointintime.Level)
 	const purges = 100
 	for i := range int64(purges) {
 		id := m.mustApply(atSecond(200+10*i, inlineCommit("docs", "a", "x"))).GetCommit().GetVersionId()
@@ -108,7 +108,7 @@ func TestManyGapsAreMergedAndNoneIsLost(t *testing.T) {
 }
 
 func TestTimeBeforeFinalizationCanBeReadOnRequest(t *testing.T) {
-	m, _ := newVersionedDocs(t, dated.Level-1)
+	m, _ := newVersionedDocs(t, pointintime.Level-1)
 	m.mustApply(atSecond(110, inlineCommit("docs", "a", "good")))
 	m.mustApply(atSecond(120, inlineCommit("docs", "a", "encrypted")))
 	q := &pb.PastVersionRequest{Bucket: "docs", UnixMs: 115_000}
@@ -121,18 +121,18 @@ func TestTimeBeforeFinalizationCanBeReadOnRequest(t *testing.T) {
 		t.Errorf("got %v, %v", got, err)
 	}
 	// A replica of the previous release refuses this command, so this one must too.
-	if r := m.applyOne(restoreSecondCommand("docs", dated.Time{Second: 115, AcceptsIncomplete: true})); protocol.Kind(r.Kind) != protocol.BeyondHorizon {
+	if r := m.applyOne(restoreSecondCommand("docs", pointintime.Time{Second: 115, AcceptsIncomplete: true})); protocol.Kind(r.Kind) != protocol.BeyondHorizon {
 		t.Errorf("got %v", r)
 	}
 }
 
 func TestJobRefusesTimeInFuture(t *testing.T) {
-	m, _ := newVersionedDocs(t, dated.Level)
+	m, _ := newVersionedDocs(t, pointintime.Level)
 	m.mustApply(atSecond(110, inlineCommit("docs", "a", "x")))
-	for _, at := range []dated.Time{{Second: 121}, {Second: 121, AcceptsIncomplete: true}} {
+	for _, at := range []pointintime.Time{{Second: 121}, {Second: 121, AcceptsIncomplete: true}} {
 		if r := m.applyOne(atSecond(120, restoreSecondCommand("docs", at))); protocol.Kind(r.Kind) != protocol.InvalidArgument {
 			t.Errorf("%s: got %v", at, r)
 		}
 	}
-	m.mustApply(atSecond(120, restoreSecondCommand("docs", dated.Time{Second: 120})))
+	m.mustApply(atSecond(120, restoreSecondCommand("docs", pointintime.Time{Second: 120})))
 }

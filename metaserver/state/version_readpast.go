@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -17,9 +17,9 @@ import (
 // maxScannedVersions is how many versions of a name findDated reads in order before it bisects the rest.
 const maxScannedVersions = 16
 
-// isBefore reports whether o had become current by a point in time: a log version, or a time (package dated).
+// isBefore reports whether o had become current by a point in time: a log version, or a time (package pointintime).
 func isBefore(o *record.Object, at protocol.Version) bool {
-	if t, ok := dated.Parse(at); ok {
+	if t, ok := pointintime.Parse(at); ok {
 		return dateOf(o)/1000 < t.Second
 	}
 	return !at.Less(VersionFromPB(o.Version))
@@ -72,7 +72,7 @@ func findDated(r Reader, bucket, name string, at protocol.Version) (*record.Obje
 
 // guardPast is checkPast for commands, which accept a time only from feature level 8 on.
 func (a *applier) guardPast(bucket string, at protocol.Version) error {
-	if a.level() < dated.Level {
+	if a.level() < pointintime.Level {
 		return CheckReadable(a, a.cluster, bucket, at)
 	}
 	return checkPast(a, a.cluster, bucket, at)
@@ -80,7 +80,7 @@ func (a *applier) guardPast(bucket string, at protocol.Version) error {
 
 // checkPast is CheckReadable for reads that also accept a time.
 func checkPast(r Reader, c *record.Cluster, bucket string, at protocol.Version) error {
-	t, isDated := dated.Parse(at)
+	t, isDated := pointintime.Parse(at)
 	if !isDated {
 		return CheckReadable(r, c, bucket, at)
 	}
@@ -109,7 +109,7 @@ func resolveByVersions(r Reader, c *record.Cluster, q *pb.PastVersionRequest) (*
 	if err = cmp.Or(err, errTimeline); err != nil {
 		return nil, err
 	}
-	t := dated.At(q.UnixMs)
+	t := pointintime.At(q.UnixMs)
 	incomplete, err := gaps.admit(r, q, t)
 	if err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func resolveByVersions(r Reader, c *record.Cluster, q *pb.PastVersionRequest) (*
 }
 
 // admit refuses a time that lies in a gap, unless the request accepts that. Then it returns why the time is incomplete.
-func (gaps gapList) admit(r Reader, q *pb.PastVersionRequest, t dated.Time) (incomplete string, err error) {
+func (gaps gapList) admit(r Reader, q *pb.PastVersionRequest, t pointintime.Time) (incomplete string, err error) {
 	if len(gaps.covering(t.Second)) == 0 {
 		return "", nil
 	}
@@ -134,14 +134,14 @@ func (gaps gapList) admit(r Reader, q *pb.PastVersionRequest, t dated.Time) (inc
 	return incomplete, err
 }
 
-func incompleteError(explanation string, t dated.Time) error {
+func incompleteError(explanation string, t pointintime.Time) error {
 	t.AcceptsIncomplete = true
 	return protocol.Errorf(protocol.BeyondHorizon, "%s To use what is left, give the time as %s", explanation, t)
 }
 
 // explain says in whole sentences why a second lies in a gap, and which times near it are complete.
 func (gaps gapList) explain(bucket string, second int64) string {
-	describe := func(second int64) string { return text.Moment(dated.Time{Second: second}.Version()) }
+	describe := func(second int64) string { return text.Moment(pointintime.Time{Second: second}.Version()) }
 	out := fmt.Sprintf("the history of bucket %s may be incomplete for %s, because %s.", bucket, describe(second), gaps.covering(second).describeCauses())
 	before, after := gaps.around(second)
 	if before != 0 {

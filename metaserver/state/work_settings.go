@@ -3,7 +3,7 @@ package state
 import (
 	"cmp"
 
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -108,7 +108,7 @@ func (a *applier) putSettings(q *record.PutSettings) *record.Result {
 	if a.level() >= 4 && before.FeatureLevel < 4 {
 		a.beginPastOfVersions()
 	}
-	if a.level() >= dated.Level && before.FeatureLevel < dated.Level {
+	if a.level() >= pointintime.Level && before.FeatureLevel < pointintime.Level {
 		a.beginGaps()
 	}
 	if wider {

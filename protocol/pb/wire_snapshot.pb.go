@@ -812,7 +812,7 @@ func (x *PastVersionRequest) GetAcceptsIncomplete() bool {
 
 type PastVersionAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The bucket can be read at this version. In generation 0, it stands for a time (package internal/backup/dated).
+	// The bucket can be read at this version. In generation 0, it stands for a time (package internal/backup/pointintime).
 	At *Version `protobuf:"bytes,1,opt,name=at,proto3" json:"at,omitempty"`
 	// The date that it belongs to: that of the request, rounded down to a second, a minute or an hour.
 	UnixMs  int64    `protobuf:"varint,2,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`

@@ -7,7 +7,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/ashlar/ashlar/internal/network/probe"
+	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
@@ -29,5 +29,5 @@ func (c *Client) probePath(ctx context.Context, addr, via string, timeout time.D
 	if err != nil {
 		return err
 	}
-	return probe.Send(ctx, cn.Conn)
+	return mtuprobe.Send(ctx, cn.Conn)
 }

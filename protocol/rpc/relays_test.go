@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/network/probe"
+	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/internal/network/relay"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -260,8 +260,8 @@ func TestTunnelsAreRefused(t *testing.T) {
 }
 
 func TestAProbeIsLargeInBothDirections(t *testing.T) {
-	resp, _ := sendByHand(t, "GET", startServer(t, NewServer(ServerConfig{})), probe.Path, "", probe.Header, probe.Padding)
-	if got := len(resp.Header.Get(probe.Header)); got != probe.Size {
+	resp, _ := sendByHand(t, "GET", startServer(t, NewServer(ServerConfig{})), mtuprobe.Path, "", mtuprobe.Header, mtuprobe.Padding)
+	if got := len(resp.Header.Get(mtuprobe.Header)); got != mtuprobe.Size {
 		t.Errorf("the response has %d bytes of padding", got)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/internal/logging/trace"
-	"github.com/ashlar/ashlar/internal/network/probe"
+	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -214,8 +214,8 @@ func isHeader(line []byte, name string) bool {
 func (s *Server) setCommonHeaders(ctx *fasthttp.RequestCtx, requestID []byte) {
 	h := &ctx.Response.Header
 	h.SetBytesV(protocol.HeaderRequest, requestID)
-	if len(ctx.Request.Header.Peek(probe.Header)) >= probe.Size {
-		h.Set(probe.Header, probe.Padding)
+	if len(ctx.Request.Header.Peek(mtuprobe.Header)) >= mtuprobe.Size {
+		h.Set(mtuprobe.Header, mtuprobe.Padding)
 	}
 	if cluster := s.cfg.Cluster(); !cluster.IsZero() {
 		var digits [2 * len(cluster)]byte

@@ -9,7 +9,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/ashlar/ashlar/internal/network/probe"
+	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -32,9 +32,9 @@ const (
 // newBuiltInRoutes returns the routes that every Server has.
 func newBuiltInRoutes() map[string]*route {
 	return map[string]*route{
-		probe.Path:  probeRoute,
-		pathRelay:   {post: true, waits: true, roles: trust.Anybody, serve: (*exchange).relay},
-		pathRelayed: {post: true, waits: true, roles: trust.Meta, serve: (*exchange).serveRelayed},
+		mtuprobe.Path: probeRoute,
+		pathRelay:     {post: true, waits: true, roles: trust.Anybody, serve: (*exchange).relay},
+		pathRelayed:   {post: true, waits: true, roles: trust.Meta, serve: (*exchange).serveRelayed},
 	}
 }
 

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/ashlar/ashlar/internal/block/bufferpool"
-	"github.com/ashlar/ashlar/internal/block/direct"
+	"github.com/ashlar/ashlar/internal/block/inprocess"
 )
 
 // buffers are for shards read from nodes in this process.
@@ -30,7 +30,7 @@ func (f *Fetcher) readDirectly(ctx context.Context, source string, w *wanted) (d
 	call, cancel := context.WithTimeout(ctx, f.cfg.Patience)
 	defer cancel()
 	pages, isRange := w.pages, false
-	frames, done, err := direct.Await(call, func() (body []byte, err error) {
+	frames, done, err := inprocess.Await(call, func() (body []byte, err error) {
 		if pages.Len() == 0 {
 			return node.Get(from, w.hash, buffer.Data)
 		}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/internal/block/blockindex"
-	"github.com/ashlar/ashlar/internal/block/direct"
+	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -37,8 +37,8 @@ type Config struct {
 	Client *rpc.Client
 	// Direct has the nodes in this process, and may be nil. Caller returns the identity that this node presents when it
 	// calls them.
-	Direct *direct.Table
-	Caller func() direct.Caller
+	Direct *inprocess.Table
+	Caller func() inprocess.Caller
 	// Self is this node's address. Its own shards are read from Store.
 	Self string
 	// Patience is how long the first round of a fetch waits for a node that sends nothing.

@@ -13,7 +13,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/block/direct"
+	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
@@ -57,18 +57,18 @@ func TestOneRequestProbesASilentNode(t *testing.T) {
 
 // hangingNode is a node in this process whose disk responds when the channel is closed.
 type hangingNode struct {
-	direct.Node
+	inprocess.Node
 	responds chan struct{}
 }
 
-func (n hangingNode) Get(direct.Caller, protocol.Hash, []byte) ([]byte, error) {
+func (n hangingNode) Get(inprocess.Caller, protocol.Hash, []byte) ([]byte, error) {
 	<-n.responds
 	return stone, nil
 }
 
 func TestAHangingDiskOfThisProcessIsAvoided(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := New(Config{Patience: time.Second, Direct: &direct.Table{}, Caller: func() direct.Caller { return direct.Caller{} }})
+		f := New(Config{Patience: time.Second, Direct: &inprocess.Table{}, Caller: func() inprocess.Caller { return inprocess.Caller{} }})
 		node := hangingNode{responds: make(chan struct{})}
 		f.cfg.Direct.Add("node", node)
 		w, begun := &wanted{sources: []string{"node"}, take: protocol.HashOf(stone).Verify}, time.Now()

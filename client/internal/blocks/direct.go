@@ -6,13 +6,13 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/internal/block/blockindex"
-	"github.com/ashlar/ashlar/internal/block/direct"
+	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/internal/logging/trace"
 )
 
 // shortcut tries a request on a node in this process. If it returns true, the response is as over HTTP. If it returns
 // neither true nor an error, the request has to go over HTTP.
-type shortcut func(context.Context, direct.Node) (done bool, err error)
+type shortcut func(context.Context, inprocess.Node) (done bool, err error)
 
 // tryShortcut runs the in-process version of a request (take), if there is one and the node at this address is in this
 // process.
@@ -25,8 +25,8 @@ func (f *Fleet) tryShortcut(ctx context.Context, address string, take shortcut) 
 	return take(ctx, node)
 }
 
-func (f *Fleet) directCaller(ctx context.Context) direct.Caller {
-	from := direct.Caller{Cluster: f.cfg.Cluster, Trust: f.cfg.Trust}
+func (f *Fleet) directCaller(ctx context.Context) inprocess.Caller {
+	from := inprocess.Caller{Cluster: f.cfg.Cluster, Trust: f.cfg.Trust}
 	if t := trace.Of(ctx); t != nil {
 		from.Request = t.ID()
 	}
@@ -35,17 +35,17 @@ func (f *Fleet) directCaller(ctx context.Context) direct.Caller {
 
 // putDirectly is the in-process path of a PUT.
 func (f *Fleet) putDirectly(l *layout, p *EncodedBlock, q putRequest, resp *fasthttp.Response) shortcut {
-	return func(ctx context.Context, node direct.Node) (bool, error) {
+	return func(ctx context.Context, node inprocess.Node) (bool, error) {
 		if !f.isSound(p, q.isPiece) {
 			return false, nil
 		}
-		b := direct.Block{Hash: p.Hash, Version: q.version, PlainSize: p.Plain, Frames: p.Body, Warm: q.warm, Pass: string(l.response.GetPass())}
+		b := inprocess.Block{Hash: p.Hash, Version: q.version, PlainSize: p.Plain, Frames: p.Body, Warm: q.warm, Pass: string(l.response.GetPass())}
 		b.PageHashes = p.PageHashes
 		if b.IsPiece = q.isPiece; q.isPiece {
 			b.Form, b.Shard = p.Form, string(q.shard)
 		}
 		from := f.directCaller(ctx)
-		ack, done, err := direct.Await(ctx, func() ([]byte, error) {
+		ack, done, err := inprocess.Await(ctx, func() ([]byte, error) {
 			ack, err := node.Put(from, b)
 			if err != nil {
 				return nil, err
@@ -63,10 +63,10 @@ func (f *Fleet) putDirectly(l *layout, p *EncodedBlock, q putRequest, resp *fast
 
 // getDirectly is the in-process path of a GET. It reads into the buffer that resp has.
 func (f *Fleet) getDirectly(r Ref, resp *fasthttp.Response) shortcut {
-	return func(ctx context.Context, node direct.Node) (bool, error) {
+	return func(ctx context.Context, node inprocess.Node) (bool, error) {
 		from, buf := f.directCaller(ctx), resp.SwapBody(nil)
 		isRange := false
-		body, done, err := direct.Await(ctx, func() (body []byte, err error) {
+		body, done, err := inprocess.Await(ctx, func() (body []byte, err error) {
 			if !r.IsRange() {
 				return node.Get(from, r.Hash, buf[:0])
 			}

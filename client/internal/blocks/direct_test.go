@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/ashlar/ashlar/internal/block/direct"
+	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/internal/logging/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -16,7 +16,7 @@ import (
 
 // nearNode is a node in the fleet's process. Its fields are set before the first call.
 type nearNode struct {
-	direct.Node
+	inprocess.Node
 	id     protocol.NodeID
 	frames []byte
 	err    error
@@ -32,11 +32,11 @@ func (n *nearNode) begin() error {
 	return n.err
 }
 
-func (n *nearNode) Put(_ direct.Caller, b direct.Block) (*pb.Ack, error) {
+func (n *nearNode) Put(_ inprocess.Caller, b inprocess.Block) (*pb.Ack, error) {
 	return &pb.Ack{Hash: b.Hash[:], Node: uint32(n.id), Incarnation: 1, Ack: 1}, n.begin()
 }
 
-func (n *nearNode) Get(_ direct.Caller, _ protocol.Hash, dst []byte) ([]byte, error) {
+func (n *nearNode) Get(_ inprocess.Caller, _ protocol.Hash, dst []byte) ([]byte, error) {
 	err := n.begin()
 	return append(dst, n.frames...), err
 }
@@ -55,7 +55,7 @@ func newNearBed(t *testing.T) *nearBed {
 	b.encoded, _ = b.newEncodedBlock(b.plain)
 	b.near = &nearNode{id: 1, frames: b.encoded.Body}
 	b.nodes[0].setGet(respondWith(b.plain, false))
-	b.fleet.cfg.Direct = &direct.Table{}
+	b.fleet.cfg.Direct = &inprocess.Table{}
 	b.fleet.cfg.Direct.Add(b.nodes[0].addr, b.near)
 	return b
 }

@@ -15,7 +15,7 @@
 //
 // One copy of a large block is warm: it stays in the page cache, and reads prefer it (warm.go).
 //
-// Blocks go to and from the nodes of this process without a socket (package direct).
+// Blocks go to and from the nodes of this process without a socket (package inprocess).
 //
 // A background queue sends reports to the leader: claims (acknowledgements of stored
 // blocks) that arrived after their commit, and copies that are missing or corrupt.

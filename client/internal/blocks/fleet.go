@@ -12,7 +12,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/client/internal/meta"
-	"github.com/ashlar/ashlar/internal/block/direct"
+	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/internal/logging/trace"
 	"github.com/ashlar/ashlar/internal/pacing/inflight"
 	"github.com/ashlar/ashlar/protocol"
@@ -61,7 +61,7 @@ type Config struct {
 	Trust *trust.Source
 	// Direct lists the blockservers in this process, which are called without a socket. It may be nil. Cluster is the
 	// id of the cluster that they must belong to.
-	Direct  *direct.Table
+	Direct  *inprocess.Table
 	Cluster protocol.ID
 }
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/integration/sim/seeded"
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -226,7 +226,7 @@ func (w *world) checkDate(bucket string, unixMs int64) {
 		if w.Counts["lost date"]++; protocol.KindOf(err) != protocol.BeyondHorizon {
 			w.Fail("date", "%s at %d is lost with the metadata, but is %v, %v", bucket, unixMs, ans, err)
 		}
-	case err == nil && dated.Is(state.VersionFromPB(ans.At)):
+	case err == nil && pointintime.Is(state.VersionFromPB(ans.At)):
 		if w.Counts["date found in versions"]++; !w.isOneOf(bucket, ans.At, then.buckets[bucket]) {
 			w.Fail("date", "%s at %d is %+v; it was %+v", bucket, unixMs, w.readAll(bucket, ans.At), then.buckets[bucket])
 		}

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/integration/sim/seeded"
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -72,7 +72,7 @@ func RunSeconds(seed uint64, open seeded.Open) seeded.Result {
 
 func (w *secondsWorld) begin() {
 	if w.level = state.FeatureLevel; w.history == skewed {
-		w.level = dated.Level - 1
+		w.level = pointintime.Level - 1
 	}
 	w.upgrade()
 	change := &pb.BucketChange{Versioning: pb.Versioning_VERSIONING_ENABLED}
@@ -136,12 +136,12 @@ func (w *secondsWorld) step() {
 		w.expire()
 	case w.history == skewed && n < 68:
 		w.purge(w.bucket)
-	case w.history == skewed && n < 80 && w.m.Level() >= dated.Level:
+	case w.history == skewed && n < 80 && w.m.Level() >= pointintime.Level:
 		late := w.rng.Int64N(3000)
 		w.skew -= late
 		w.put(w.bucket, name)
 		w.skew += late
-	case w.history == skewed && n < 82 && w.m.Level() >= dated.Level:
+	case w.history == skewed && n < 82 && w.m.Level() >= pointintime.Level:
 		w.skew = seeded.Pick[int64](w.rng, 0, 0, 70_000, -70_000)
 		w.Counts["clock set"]++
 	}
@@ -178,7 +178,7 @@ func (w *secondsWorld) checkSeconds() {
 	for _, second := range slices.Sorted(maps.Keys(seconds)) {
 		states := w.statesAt(timeline, second)
 		at, _ := w.readSecond(second, states)
-		isKept := len(states) == 1 && second*1000 > w.promisedFrom && w.m.Level() >= dated.Level
+		isKept := len(states) == 1 && second*1000 > w.promisedFrom && w.m.Level() >= pointintime.Level
 		for _, o := range seeded.Pick(w.rng, states...) {
 			isKept = isKept && kept[object{modified: o.modified, contentType: o.contentType}]
 		}
@@ -204,7 +204,7 @@ func (w *secondsWorld) readSecond(second int64, states []map[string]object) (*pb
 		w.checkRefusal(q, err)
 		return nil, nil
 	}
-	if !dated.Is(state.VersionFromPB(ans.At)) {
+	if !pointintime.Is(state.VersionFromPB(ans.At)) {
 		w.Counts["second from the trash"]++
 	}
 	if ans.UnixMs != second*1000 || ans.Incomplete != "" || !w.isOneOf(w.bucket, ans.At, states...) {
@@ -215,7 +215,7 @@ func (w *secondsWorld) readSecond(second int64, states []map[string]object) (*pb
 
 // checkRefusal checks that a refused time cannot be read by accident, and that what is left of it can be read on request.
 func (w *secondsWorld) checkRefusal(q *pb.PastVersionRequest, refusal error) {
-	_, direct := state.ListObjects(w.table, &pb.ListRequest{Bucket: w.bucket, At: state.VersionToPB(dated.At(q.UnixMs).Version())})
+	_, direct := state.ListObjects(w.table, &pb.ListRequest{Bucket: w.bucket, At: state.VersionToPB(pointintime.At(q.UnixMs).Version())})
 	q.AcceptsIncomplete = true
 	left, err := state.PastVersion(w.table, q)
 	if protocol.KindOf(refusal) != protocol.BeyondHorizon || protocol.KindOf(direct) != protocol.BeyondHorizon || left.GetIncomplete() == "" {
@@ -251,7 +251,7 @@ func (w *secondsWorld) restoreSecond() {
 	second := seeded.Pick(w.rng, timeline...).unixMs / 1000
 	at, want := w.readSecond(second, w.statesAt(timeline, second))
 	running, err := state.PrefixJobs(w.table, false)
-	if w.Require(err); at == nil || !dated.Is(state.VersionFromPB(at)) || len(running) > 0 || second*1000 > w.now+w.skew {
+	if w.Require(err); at == nil || !pointintime.Is(state.VersionFromPB(at)) || len(running) > 0 || second*1000 > w.now+w.skew {
 		return
 	}
 	before := w.versions(w.bucket)

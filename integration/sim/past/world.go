@@ -30,7 +30,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/ashlar/ashlar/integration/sim/seeded"
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/metaserver/table"
@@ -178,7 +178,7 @@ func (w *world) backUpOrRestore() {
 	}
 	w.load(w.backup.rows)
 	w.model, w.backup = w.backup.model, nil
-	if w.m.Level() >= dated.Level {
+	if w.m.Level() >= pointintime.Level {
 		w.lostTimes = append(w.lostTimes, period{w.moments[len(w.moments)-1].unixMs, w.now})
 	}
 	// The state remembers only the last gap between generations.

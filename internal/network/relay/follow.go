@@ -11,7 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/network/links"
-	"github.com/ashlar/ashlar/internal/network/probe"
+	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -73,7 +73,7 @@ func (d *Destination) follow(send Probe) {
 
 func (d *Destination) measure(send Probe) pb.Link_Reason {
 	begun := time.Now()
-	switch err := send(d.paths.life, d.addr, d.path.Load().Via, probe.Patience); {
+	switch err := send(d.paths.life, d.addr, d.path.Load().Via, mtuprobe.Patience); {
 	case err == nil && time.Since(begun) > lateProbe:
 		return pb.Link_LATE
 	case advice.IsStall(err), errors.Is(err, fasthttp.ErrTimeout):

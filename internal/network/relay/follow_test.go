@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/network/probe"
+	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -98,7 +98,7 @@ func TestARealProbeWithoutAResponseHasStalled(t *testing.T) {
 			ctx, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
 			near, _ := net.Pipe()
-			return probe.Send(ctx, near)
+			return mtuprobe.Send(ctx, near)
 		})
 		if got != pb.Link_STALLED {
 			t.Error(got)

@@ -29,7 +29,7 @@ import (
 	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/internal/s3/slashes"
 	"github.com/ashlar/ashlar/internal/text"
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/metaserver/internal/catchup"
 	"github.com/ashlar/ashlar/metaserver/internal/peerflags"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -531,7 +531,7 @@ func (j *judge) notePauses() {
 	var paused, works []string
 	for i, class := range classes {
 		if class.name != "" && j.Status.GetPausedClasses()&(1<<i) != 0 {
-			paused, works = append(paused, class.name), union.Of(works, []string{class.work})
+			paused, works = append(paused, class.name), namelist.Merge(works, []string{class.work})
 		}
 	}
 	if len(paused) == 0 {

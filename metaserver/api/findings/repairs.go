@@ -6,7 +6,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/text"
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 )
 
 // repairShownFor is how long a repair is reported, unless its old files still take space.
@@ -25,7 +25,7 @@ func (j *judge) noteRepairs() {
 			} else if j.Now.Sub(at) > repairShownFor {
 				continue
 			}
-			folders = union.Of(folders, []string{text.SafeName(r.GetFolder())})
+			folders = namelist.Merge(folders, []string{text.SafeName(r.GetFolder())})
 			evidence = append(evidence, text.Time(at.UTC())+": "+text.SafeName(r.GetDamage()))
 		}
 		if len(evidence) > 0 {

@@ -11,14 +11,14 @@ import (
 
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/network/links"
-	"github.com/ashlar/ashlar/internal/network/probe"
+	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
 // Heartbeats are small, so a member has large packets echoed. That follows the response on a RoleProcess connection:
 //
-//	request:  askEcho uint8 │ probe.Size bytes
-//	response: the same probe.Size bytes
+//	request:  askEcho uint8 │ mtuprobe.Size bytes
+//	response: the same mtuprobe.Size bytes
 //
 // Releases before 0.8 close the connection instead. Release 0.7 sends the request 1, which is refused in the same way.
 const askEcho = 2
@@ -103,7 +103,7 @@ func requestEcho(c *conn) error {
 	if _, err := io.ReadFull(c, new(Process)[:]); err != nil {
 		return err
 	}
-	request := make([]byte, 1+probe.Size)
+	request := make([]byte, 1+mtuprobe.Size)
 	request[0] = askEcho
 	if _, err := c.Write(request); err != nil {
 		return err
@@ -131,7 +131,7 @@ func (l *Layer) serveEcho(c *conn) {
 	if _, err := io.ReadFull(c, request[:]); err != nil || request[0] != askEcho || l.isMuted() {
 		return
 	}
-	echo := make([]byte, probe.Size)
+	echo := make([]byte, mtuprobe.Size)
 	if _, err := io.ReadFull(c, echo); err == nil {
 		_, _ = c.Write(echo)
 	}
@@ -148,7 +148,7 @@ func (l *Layer) checkClientPort(ctx context.Context, addr string) error {
 		return c, err
 	})
 	if err == nil {
-		_ = probe.Send(ctx, c)
+		_ = mtuprobe.Send(ctx, c)
 	}
 	if unconnected == nil && ctx.Err() != nil {
 		return advice.ErrStalled

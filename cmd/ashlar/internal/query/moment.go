@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -28,12 +28,12 @@ func ParseMoment(input string, now time.Time) (Moment, error) {
 		return Moment{Snapshot: input}, nil
 	}
 	if v, err := protocol.ParseVersion(input); err == nil && !v.IsZero() {
-		if t, ok := dated.Parse(v); ok {
+		if t, ok := pointintime.Parse(v); ok {
 			return Moment{Date: time.Unix(t.Second, 0), AcceptsIncomplete: t.AcceptsIncomplete}, nil
 		}
 		return Moment{Version: v}, nil
 	}
-	when, acceptsIncomplete := strings.CutPrefix(input, dated.IncompletePrefix)
+	when, acceptsIncomplete := strings.CutPrefix(input, pointintime.IncompletePrefix)
 	switch date, err := text.ParsePast(when, now); {
 	case err == nil && !date.IsZero():
 		return Moment{Date: date, AcceptsIncomplete: acceptsIncomplete}, nil
@@ -71,7 +71,7 @@ func (m Moment) Resolve(ctx context.Context, c *client.Client, bucket string) (c
 // NameExactly returns a word with which a later command gets the same state, which a time such as 90m would not. found is
 // the result of Resolve, and matters only for a date.
 func (m Moment) NameExactly(found client.Moment) string {
-	t, isOfVersions := dated.Parse(found.Version)
+	t, isOfVersions := pointintime.Parse(found.Version)
 	switch {
 	case m.Date.IsZero():
 		return cmp.Or(m.Snapshot, m.Version.String())
@@ -79,7 +79,7 @@ func (m Moment) NameExactly(found client.Moment) string {
 		return t.String()
 	case found.Incomplete != "":
 		// With the log version, the later command would not say that changes may be missing.
-		return dated.Time{Second: found.Time.Unix(), AcceptsIncomplete: true}.String()
+		return pointintime.Time{Second: found.Time.Unix(), AcceptsIncomplete: true}.String()
 	}
 	return found.Version.String()
 }

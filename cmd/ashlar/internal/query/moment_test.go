@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 )
 
 func TestParseMoment(t *testing.T) {
@@ -36,7 +36,7 @@ func TestParseMoment(t *testing.T) {
 
 func TestNameExactly(t *testing.T) {
 	date, version := time.Date(2026, 1, 31, 14, 5, 9, 0, time.UTC), client.Version{Generation: 1, Counter: 4711}
-	ofVersions := dated.Time{Second: date.Unix()}
+	ofVersions := pointintime.Time{Second: date.Unix()}
 	for _, c := range []struct {
 		input string
 		found client.Moment

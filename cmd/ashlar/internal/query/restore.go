@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -18,7 +18,7 @@ import (
 // the bucket does not exist: a deleted bucket has no snapshots until the restore has recreated it. It is also
 // empty for a time that object versions serve, which no snapshot can keep.
 func KeepVersion(ctx context.Context, c *client.Client, bucket string, at client.Version) (name string, isNew bool, err error) {
-	if dated.Is(at) {
+	if pointintime.Is(at) {
 		return "", false, nil
 	}
 	name = "at-" + at.String()

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -156,7 +156,7 @@ func (r Audit) About(zone *time.Location) string {
 // describeMoment writes a version that stands for a time as that time.
 func describeMoment(version string, zone *time.Location) string {
 	v, _ := protocol.ParseVersion(version)
-	if t, ok := dated.Parse(v); ok {
+	if t, ok := pointintime.Parse(v); ok {
 		return text.Time(time.Unix(t.Second, 0).In(zone))
 	}
 	return version

@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -64,7 +64,7 @@ func (m *Moment) ResolveVersion(ctx context.Context, a *app.App, c *client.Clien
 	}
 	*m.found = found
 	source := "version " + found.Version.String()
-	if dated.Is(found.Version) {
+	if pointintime.Is(found.Version) {
 		source = "from its object versions"
 	}
 	if !a.Screen.JSON {

@@ -9,7 +9,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -55,7 +55,7 @@ func (f *withinFlags) runJob(ctx context.Context, a *app.App, from, to string) e
 	}
 	cmdutil.NoteLeftOut(a, cmdutil.PathOfCopy(f.moves), s.LeftOut)
 	switch {
-	case job.Copy.Lapsed && dated.Is(at):
+	case job.Copy.Lapsed && pointintime.Is(at):
 		return protocol.Errorf(protocol.BeyondHorizon,
 			"versions of that time were deleted after the job %s had copied %s; run the command again to see what is left", j.Name, amountText(s))
 	case job.Copy.Lapsed:

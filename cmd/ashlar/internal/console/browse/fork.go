@@ -7,7 +7,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/internal/backup/dated"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -48,5 +48,5 @@ func (p place) UnfinishedFork() string { return report.UnfinishedForkText(p.Sett
 // CanFork is false for a published snapshot, for an unfinished fork, and for a time that is incomplete or that only object
 // versions have.
 func (p place) CanFork() bool {
-	return p.Settings.Shows.Snapshot == "" && p.UnfinishedFork() == "" && p.Moment.Incomplete == "" && !dated.Is(p.Moment.Version)
+	return p.Settings.Shows.Snapshot == "" && p.UnfinishedFork() == "" && p.Moment.Incomplete == "" && !pointintime.Is(p.Moment.Version)
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/network/probe"
+	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -38,7 +38,7 @@ func ReadCluster[T any](ctx context.Context, c *client.Client, read func(context
 		defer cancel()
 		r.Status, r.Err = c.Status(asking, opts...)
 		if r.Err == nil && !stale {
-			r.Err = c.Ask(asking, protocol.PathClusterStatus, &pb.ClusterStatusRequest{Padding: make([]byte, probe.Size)}, new(pb.ClusterStatus))
+			r.Err = c.Ask(asking, protocol.PathClusterStatus, &pb.ClusterStatusRequest{Padding: make([]byte, mtuprobe.Size)}, new(pb.ClusterStatus))
 		}
 		if r.Err == nil {
 			r.Value, r.Err = read(asking, c, stale)

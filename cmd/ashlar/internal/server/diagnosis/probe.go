@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/network/hostport"
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -84,7 +84,7 @@ func (f Facts) listTargets() (all []*target) {
 	if f.Status == nil {
 		// A response at another port tells a firewall from a machine that is off.
 		otherPorts := filter(f.AdminPeers, func(address string) bool { return f.nameMachineAt(address) != address })
-		for _, address := range union.Of(f.Peers, otherPorts) {
+		for _, address := range namelist.Merge(f.Peers, otherPorts) {
 			add(f.nameMachineAt(address), true, address)
 		}
 		return all

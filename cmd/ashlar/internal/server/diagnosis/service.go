@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/network/hostport"
-	"github.com/ashlar/ashlar/internal/network/probe"
+	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -53,7 +53,7 @@ func (r *Reading[T]) ProbeNodes(ctx context.Context, c *client.Client, isClient 
 	var probing sync.WaitGroup
 	for chunk := range slices.Chunk(nodes, 1+len(nodes)/maxProbedNodes) {
 		probing.Go(func() {
-			_, err := c.ProbeNode(probe.ForReadiness(ctx), chunk[0].GetAddress())
+			_, err := c.ProbeNode(mtuprobe.ForReadiness(ctx), chunk[0].GetAddress())
 			// These responses show that the link works.
 			isStarting := protocol.KindOf(err) == protocol.NotRegistered && chunk[0].GetReachable()
 			var failure string

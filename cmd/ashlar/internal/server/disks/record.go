@@ -10,7 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/internal/disk/mount"
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -144,7 +144,7 @@ func (r Record) FindNamed(name string) *Entry {
 	var below []string
 	for _, e := range all {
 		if filepath.Dir(e.Path) == name {
-			below = union.Of(below, []string{e.Path})
+			below = namelist.Merge(below, []string{e.Path})
 		}
 	}
 	if e := r.FormerDisk(name); e != nil || len(below) != 1 {

@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/internal/disk/durablefile"
 	"github.com/ashlar/ashlar/internal/disk/hung"
 	"github.com/ashlar/ashlar/internal/security/atrest"
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 )
 
 const (
@@ -58,7 +58,7 @@ func (s *Survey) visit(folders []Folder, look func(Folder) Folder) {
 	looking.Wait()
 	for _, f := range folders {
 		if IsHung(f.Err) {
-			s.late = union.Of(s.late, []string{f.Path})
+			s.late = namelist.Merge(s.late, []string{f.Path})
 		}
 	}
 }

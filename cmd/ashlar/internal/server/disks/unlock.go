@@ -12,7 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/internal/security/atrest"
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -40,7 +40,7 @@ func Unlock(dirs []string, keys atrest.Keys) error {
 			_ = lock.Close()
 		}
 	}()
-	for _, dir := range union.Of(dirs) {
+	for _, dir := range namelist.Merge(dirs) {
 		before := len(u.folders)
 		err := u.openAll(dir)
 		if err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/ashlar/ashlar/internal/disk/hung"
 	"github.com/ashlar/ashlar/internal/disk/mount"
 	"github.com/ashlar/ashlar/internal/health/advice"
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 )
 
 // warnOfMissingVolumes is for a machine whose folders are all new. Elsewhere, the mount table and Config.Memory tell a
@@ -50,7 +50,7 @@ func (s *Set) warnOfSharedFileSystems() {
 			continue
 		}
 		if other, seen := first[device]; seen {
-			shared = union.Of(shared, []string{other, d.Path})
+			shared = namelist.Merge(shared, []string{other, d.Path})
 		} else {
 			first[device] = d.Path
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -166,10 +166,10 @@ func lacksSpreadVotes(members []*pb.MetaMember) bool {
 		}
 		if member.GetVoter() {
 			voters++
-			voting = union.Of(voting, []string{member.GetMachine()})
+			voting = namelist.Merge(voting, []string{member.GetMachine()})
 		}
 		if member.GetVoter() || !member.GetSilent() {
-			running = union.Of(running, []string{member.GetMachine()})
+			running = namelist.Merge(running, []string{member.GetMachine()})
 		}
 	}
 	return len(running) >= ports.MaxMetaservers && (len(voting) < ports.MaxMetaservers || voters > len(voting))

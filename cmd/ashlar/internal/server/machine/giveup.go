@@ -15,7 +15,7 @@ import (
 	"github.com/ashlar/ashlar/internal/health/metadamage"
 	"github.com/ashlar/ashlar/internal/health/verdict"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -87,7 +87,7 @@ func (m *Machine) readRequest(q giveup.Request) (verdict.Request, error) {
 				protocol.Quote(name), disks.Describe(known.Disks))
 		case disks.FindEntry(known.Disks, e.ID) == nil || e.Replaced:
 		case m.hasFailed(*e):
-			r.Disks = union.Of(r.Disks, []string{e.ID})
+			r.Disks = namelist.Merge(r.Disks, []string{e.ID})
 		default:
 			return r, errWorks(*e)
 		}

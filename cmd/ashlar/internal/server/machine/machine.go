@@ -18,10 +18,10 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/recovery"
-	"github.com/ashlar/ashlar/internal/block/direct"
+	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/protocol"
@@ -76,7 +76,7 @@ type Machine struct {
 
 	blockToken sharedToken
 	// local lists the running blockservers, so that the machine's client can call them in-process.
-	local direct.Table
+	local inprocess.Table
 
 	mu sync.Mutex
 	// servers are the addresses of the metaservers, as far as they are known.
@@ -279,12 +279,12 @@ func (m *Machine) addresses() (all join.Servers) {
 			all.Client, all.Admin = append(all.Client, m.cfg.address(ports.Client+n-1)), append(all.Admin, m.cfg.address(ports.Admin+n-1))
 		}
 	}
-	return join.Servers{Client: union.Of(all.Client, m.servers.Client), Admin: union.Of(all.Admin, m.servers.Admin)}
+	return join.Servers{Client: namelist.Merge(all.Client, m.servers.Client), Admin: namelist.Merge(all.Admin, m.servers.Admin)}
 }
 
 // adminAddresses returns the known admin addresses of the metaservers, plus those that Config.Join and Config.Peers suggest.
 func (m *Machine) adminAddresses() []string {
-	return union.Of(m.addresses().Admin, slices.Concat(m.cfg.joinAddresses()...), m.guessMovedPeers())
+	return namelist.Merge(m.addresses().Admin, slices.Concat(m.cfg.joinAddresses()...), m.guessMovedPeers())
 }
 
 // retry calls try until it succeeds, fails for a reason that waiting does not fix, or ctx is done.

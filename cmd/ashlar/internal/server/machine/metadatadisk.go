@@ -7,7 +7,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -46,7 +46,7 @@ func chooseMisplaced(members []*pb.MetaMember, placed, misplaced []string, hasFr
 	var machines, leaving []string
 	isReplaced := false
 	for _, member := range members {
-		machines = union.Of(machines, []string{member.GetMachine()})
+		machines = namelist.Merge(machines, []string{member.GetMachine()})
 		switch id := member.GetId(); {
 		case !member.GetVoter():
 		case member.GetSilent():

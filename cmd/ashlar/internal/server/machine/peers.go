@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/peers"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/internal/network/hostport"
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -98,7 +98,7 @@ func (m *Machine) invitePeer(ctx context.Context) (peers.Invitation, error) {
 	if err == nil && m.isRemovingMachines() { // it may have waited for the quorum that the removal brings
 		return peers.Invitation{}, busy
 	}
-	return peers.Invitation{Admin: union.Of([]string{leader}, m.addresses().Admin), Token: token}, err
+	return peers.Invitation{Admin: namelist.Merge([]string{leader}, m.addresses().Admin), Token: token}, err
 }
 
 // isRemovingMachines reports whether machines that a command or Config.Lost has named have yet to leave the cluster.

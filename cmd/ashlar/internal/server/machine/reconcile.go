@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/cluster/decommission"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/trust/join"
@@ -85,8 +85,8 @@ func (m *Machine) adapt(ctx context.Context, status *pb.ClusterStatus) (started 
 	defer cancel()
 	var servers join.Servers
 	for _, member := range status.GetMembers() {
-		servers.Client = union.Of(servers.Client, []string{member.GetClientAddress()})
-		servers.Admin = union.Of(servers.Admin, []string{member.GetAdminAddress()})
+		servers.Client = namelist.Merge(servers.Client, []string{member.GetClientAddress()})
+		servers.Admin = namelist.Merge(servers.Admin, []string{member.GetAdminAddress()})
 	}
 	m.setServers(servers)
 	m.tellBlockservers()

@@ -8,7 +8,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/peers"
 	"github.com/ashlar/ashlar/internal/disk/durablefile"
 	"github.com/ashlar/ashlar/internal/security/securerandom"
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
@@ -59,6 +59,6 @@ func (m *Machine) logInByPeer(ctx context.Context) error {
 		return err
 	}
 	known := m.addresses()
-	m.setServers(join.Servers{Client: known.Client, Admin: union.Of(invitation.Admin, known.Admin)})
+	m.setServers(join.Servers{Client: known.Client, Admin: namelist.Merge(invitation.Admin, known.Admin)})
 	return m.logInWith(ctx, invitation.Token, nil, "")
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/internal/cluster/livecluster"
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 )
 
 // refuseRestoreOfRunning refuses to restore a running cluster. It asks the metaservers that this machine knows, before
@@ -20,7 +20,7 @@ func (m *Machine) refuseRestoreOfRunning() error {
 		return nil
 	}
 	_, saved := m.disks.FindLogin()
-	return livecluster.Check(context.Background(), m.disks.Record().Cluster, union.Of(saved.Servers.Admin, m.formerAdminAddresses(), slices.Concat(m.cfg.joinAddresses()...)))
+	return livecluster.Check(context.Background(), m.disks.Record().Cluster, namelist.Merge(saved.Servers.Admin, m.formerAdminAddresses(), slices.Concat(m.cfg.joinAddresses()...)))
 }
 
 // formerAdminAddresses returns the admin addresses that this machine's metaservers had on its previous host. It is

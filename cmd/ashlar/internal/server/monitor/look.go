@@ -17,7 +17,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/disk/hung"
 	"github.com/ashlar/ashlar/internal/disk/mount"
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
@@ -139,7 +139,7 @@ func (r Record) inspect(ctx context.Context, how look) diagnosis.Machine {
 		m.IsRunning = m.IsRunning || seen.isLocked
 		m.IsClockBehind = m.IsClockBehind || time.Now().Before(seen.login.From)
 		if r.Role == "" {
-			m.Peers = union.Of(m.Peers, r.listPeers(seen.login.Servers.Client))
+			m.Peers = namelist.Merge(m.Peers, r.listPeers(seen.login.Servers.Client))
 		}
 		canReadOwner := d.Fault != diagnosis.Hung && !d.IsUnnamed
 		if mayRunAsOtherUser && canReadOwner && m.Place.Owner == "" {

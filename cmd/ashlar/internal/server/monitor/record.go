@@ -18,7 +18,7 @@ import (
 	"github.com/ashlar/ashlar/internal/disk/mount"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/health/metadamage"
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -184,7 +184,7 @@ func (r Record) Describe() diagnosis.Machine {
 	} else {
 		r.describeRole(&m)
 	}
-	m.Place.Hosts = union.Of(r.Place.Hosts, []string{m.Name, m.Host})
+	m.Place.Hosts = namelist.Merge(r.Place.Hosts, []string{m.Name, m.Host})
 	return m
 }
 

@@ -23,7 +23,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/disk/hung"
 	"github.com/ashlar/ashlar/internal/health/advice"
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/join"
@@ -185,7 +185,7 @@ func (s Start) FindFormerRuns(memory string) (former Record, obsolete []string) 
 
 // readAllRecords returns the newest record first. It skips a folder on a disk that hangs.
 func readAllRecords(memories []string) []Record {
-	all := slices.Concat(callEach(new(hung.Guards), disks.Timeout, union.Of(memories), ReadRoles)...)
+	all := slices.Concat(callEach(new(hung.Guards), disks.Timeout, namelist.Merge(memories), ReadRoles)...)
 	slices.SortStableFunc(all, func(a, b Record) int { return b.saved.Compare(a.saved) })
 	return all
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/repair"
 	"github.com/ashlar/ashlar/internal/disk/durablefile"
 	"github.com/ashlar/ashlar/internal/disk/hung"
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust/join"
@@ -40,7 +40,7 @@ func ListServers(memories ...string) (all []Record) {
 
 // ListRefused returns the failed starts of servers that [ListServers] does not know, such as first starts.
 func ListRefused(memories ...string) (all []Record) {
-	for _, dir := range union.Of(memories) {
+	for _, dir := range namelist.Merge(memories) {
 		if r := readRecord(filepath.Join(dir, refusedFile)); len(r.Folders) > 0 && !r.isAbandoned() {
 			all = append(all, r)
 		}
@@ -60,7 +60,7 @@ func FindServer(folders []string, memories ...string) Record {
 	named := Start{Folders: MakeAbsolute(folders)}
 	for _, r := range slices.Concat(ListServers(memories...), ListRefused(memories...)) {
 		if r.sharesFolder(named) {
-			r.Folders = union.Of(named.Folders, r.Folders)
+			r.Folders = namelist.Merge(named.Folders, r.Folders)
 			return r
 		}
 	}

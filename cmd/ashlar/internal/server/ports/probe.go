@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -72,7 +72,7 @@ func FindOpenBlockservers(ctx context.Context, host string, basePort int) []stri
 		})
 	}
 	dialing.Wait()
-	return union.Of(open)
+	return namelist.Merge(open)
 }
 
 func refuse(format string, args ...any) error {

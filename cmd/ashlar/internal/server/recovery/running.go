@@ -7,7 +7,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/health/verdict"
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -27,7 +27,7 @@ func (s Site) DescribeLost(q verdict.Request) string {
 	if len(named)+len(q.Machines) == 0 {
 		return "a disk that was forgotten before"
 	}
-	return strings.Join(union.Of([]string{disks.Describe(named)}, q.Machines), " and ")
+	return strings.Join(namelist.Merge([]string{disks.Describe(named)}, q.Machines), " and ")
 }
 
 // FindSource returns the disk whose metaserver would begin a new group. It refuses what it can while that one runs.

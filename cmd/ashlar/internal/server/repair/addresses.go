@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 )
 
 // otherAdminAddresses returns the admin addresses of other machines' metaservers, as the login lists them.
@@ -45,8 +45,8 @@ func (rp *repairer) learnPeers(x *examined) {
 		known := login.Servers
 		for _, row := range c.Metaservers {
 			if row.GetMachine() != rp.disks.Record().Name {
-				known.Client = union.Of(known.Client, []string{row.GetClientAddress()})
-				known.Admin = union.Of(known.Admin, []string{row.GetAdminAddress()})
+				known.Client = namelist.Merge(known.Client, []string{row.GetClientAddress()})
+				known.Admin = namelist.Merge(known.Admin, []string{row.GetAdminAddress()})
 			}
 		}
 		for _, d := range rp.disks.All() {

@@ -16,7 +16,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/inventory"
 	"github.com/ashlar/ashlar/internal/health/verdict"
 	"github.com/ashlar/ashlar/internal/text"
-	"github.com/ashlar/ashlar/internal/text/union"
+	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"
@@ -127,7 +127,7 @@ func (rp *repairer) listAllMetaFolders() []string {
 		slices.Reverse(dirs)
 		former = append(former, dirs...)
 	}
-	return union.Of(used, former)
+	return namelist.Merge(used, former)
 }
 
 func (rp *repairer) openBlocks() (sources []inventory.Source, failures []string) {

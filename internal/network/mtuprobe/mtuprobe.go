@@ -1,6 +1,6 @@
-// Package probe makes health checks large in both directions. A small request also passes a link that loses large
+// Package mtuprobe makes health checks large in both directions. A small request also passes a link that loses large
 // packets, such as one with a wrong MTU, on which no transfer would work.
-package probe
+package mtuprobe
 
 import (
 	"bufio"

@@ -1,4 +1,4 @@
-// Package dated lets a request read a bucket at a time from its object versions.
+// Package pointintime lets a request read a bucket at a time from its object versions.
 //
 // A snapshot or the trash keeps a bucket as of a log version. Object versions cannot, because imported ones have old dates
 // and new log versions. So a time takes the place of the log version, in generation 0, which no log has. Every request that
@@ -6,7 +6,7 @@
 //
 //	0.SECOND           the object versions whose dates are before that Unix second, if none is missing
 //	0.(10¹² + SECOND)  those that are left
-package dated
+package pointintime
 
 import (
 	"time"

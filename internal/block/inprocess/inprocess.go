@@ -1,4 +1,4 @@
-// Package direct lets a client reach the blockservers of its own process without a socket. `ashlar server` gives the
+// Package inprocess lets a client reach the blockservers of its own process without a socket. `ashlar server` gives the
 // same [Table] to its blockservers and to the client of its gateway. The blockservers read shards from each other in
 // the same way.
 //
@@ -12,7 +12,7 @@
 //     over HTTP, and its acknowledgement gets the same MAC.
 //   - The caller verifies. A node stores the data of an in-process put without hashing it, and the caller verifies the
 //     data of a get.
-package direct
+package inprocess
 
 import (
 	"context"
