@@ -1,6 +1,6 @@
 # One server with one volume. S3 is at http://127.0.0.1:7480, and the console at http://127.0.0.1:7490.
 #
-#   docker build -t ashlar .
+#   docker build --target ashlar -t ashlar .
 #   export ASHLAR_SERVER_ACCESS_KEY=admin ASHLAR_SERVER_SECRET_KEY=$(openssl rand -hex 20)
 #   docker compose -f deploy/compose/one-machine.yaml up -d --wait
 #   docker compose -f deploy/compose/one-machine.yaml exec ashlar ashlar status

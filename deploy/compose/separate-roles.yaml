@@ -3,7 +3,7 @@
 #
 # The first metaserver begins the cluster, and logs a line with a join token for each role:
 #
-#   docker build -t ashlar .
+#   docker build --target ashlar -t ashlar .
 #   export COMPOSE_FILE=deploy/compose/separate-roles.yaml
 #   BOOTSTRAP=true docker compose up -d meta1
 #   docker compose logs meta1

@@ -2,7 +2,7 @@
 # The console is at http://127.0.0.1:7490, 7491 and 7492.
 # It survives the loss of any one container with its volume. On one host it does not survive that host.
 #
-#   docker build -t ashlar .
+#   docker build --target ashlar -t ashlar .
 #   export ASHLAR_SERVER_ACCESS_KEY=admin ASHLAR_SERVER_SECRET_KEY=$(openssl rand -hex 20)
 #   export ASHLAR_SERVER_CLUSTER_SECRET=$(openssl rand -hex 32)
 #   docker compose -f deploy/compose/three-machines.yaml up -d --wait
