@@ -152,11 +152,7 @@ type Client struct {
 	hasOwnReadAhead bool
 
 	// failures rate-limits the client's reports to the servers about failed operations.
-	failures loglimit.Limiter[protocol.Kind]
-
-	// pulling has a channel for each block that a call of Pull is storing. The channel is closed when that attempt
-	// ends.
-	pulling sync.Map
+	failures loglimit.Limiter
 
 	// keepAlive is the longest interval between the requests that keep alive a staged upload's client session, or a
 	// hold that protects blocks from garbage collection.
@@ -173,6 +169,8 @@ type Client struct {
 	closed  bool
 	members []string // see Metaservers
 	calls   sync.WaitGroup
+	// pulling has a channel for each block that a call of Pull is storing. It is closed when that attempt ends.
+	pulling map[Hash]chan struct{}
 	// open has the context.CancelCauseFunc of each call and each Reader, for Close.
 	open list.List
 }
@@ -212,7 +210,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	c := &Client{
 		cfg: cfg, keepAlive: keepAlive, holdAfter: holdAfter, abortTimeout: abortTimeout, rpc: transport, meta: group, codec: codec, buffers: &blocks.Buffers{},
 		putBudget: cut.NewBudget(cfg.MemoryBudget, MaxBlocksInFlight), getBudget: newReadBudget(cfg.MemoryBudget),
-		stripeMemory: newStripeMemory(cfg.MemoryBudget),
+		stripeMemory: newStripeMemory(cfg.MemoryBudget), pulling: map[Hash]chan struct{}{},
 	}
 	c.life, c.end = context.WithCancel(context.Background())
 	context.AfterFunc(c.life, relays.Close)

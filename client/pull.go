@@ -231,15 +231,22 @@ func (p *pull) pullBlock(ctx context.Context, pg *page, b *block, e extent) erro
 func (c *Client) reservePull(ctx context.Context, h Hash) (release func(), err error) {
 	own := make(chan struct{})
 	for {
-		other, taken := c.pulling.LoadOrStore(h, own)
+		c.mu.Lock()
+		other, taken := c.pulling[h]
+		if !taken {
+			c.pulling[h] = own
+		}
+		c.mu.Unlock()
 		if !taken {
 			return func() {
-				c.pulling.Delete(h)
+				c.mu.Lock()
+				defer c.mu.Unlock()
+				delete(c.pulling, h)
 				close(own)
 			}, nil
 		}
 		select {
-		case <-other.(chan struct{}):
+		case <-other:
 		case <-ctx.Done():
 			return nil, withCanceledKind(context.Cause(ctx))
 		}

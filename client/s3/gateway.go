@@ -114,7 +114,7 @@ type Gateway struct {
 	// watches is the context of all event streams. EndWatches cancels it.
 	watches    context.Context
 	endWatches context.CancelFunc
-	repeats    loglimit.Limiter[incident]
+	repeats    loglimit.Limiter
 	// recorder is set while ReportLoad runs.
 	recorder atomic.Pointer[load.Recorder]
 }

@@ -189,7 +189,7 @@ type API struct {
 	forms   cachedCheck[[]slashes.Mixed]
 
 	ignoredACLWarning sync.Once
-	unauditedExports  loglimit.Limiter[string]
+	unauditedExports  loglimit.Limiter
 
 	replacedKeys replacedKeys
 	joins        joins

@@ -32,7 +32,7 @@ func TestWritesWaitOnlyForCompactionsThatFit(t *testing.T) {
 	for name, failure := range map[string]error{"slow disk": nil, "full disk": syscall.ENOSPC} {
 		t.Run(name, func(t *testing.T) {
 			fs := heldMerges{vfs.NewMem(), make(chan struct{}), failure}
-			p, err := OpenPebble(PebbleConfig{Dir: "db", Create: true, FS: fs})
+			p, err := openDatabase(PebbleConfig{Dir: "db", Create: true, FS: fs})
 			if err != nil {
 				t.Fatal(err)
 			}

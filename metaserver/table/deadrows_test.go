@@ -20,7 +20,7 @@ func TestListingClearsDeadRows(t *testing.T) {
 		"overwritten": func(int) state.Mutation { return state.Mutation{Key: []byte("oa")} },
 	} {
 		t.Run(name, func(t *testing.T) {
-			p, err := OpenPebble(PebbleConfig{Dir: "db", Create: true, FS: vfs.NewMem()})
+			p, err := openDatabase(PebbleConfig{Dir: "db", Create: true, FS: vfs.NewMem()})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -65,7 +65,7 @@ func TestListingClearsDeadRows(t *testing.T) {
 // TestPollsClearAnEmptiedQueue: the leader polls its work queues every second, also after a mass delete has emptied them.
 func TestPollsClearAnEmptiedQueue(t *testing.T) {
 	const rows = 20_000
-	p, err := OpenPebble(PebbleConfig{Dir: "db", Create: true, FS: vfs.NewMem()})
+	p, err := openDatabase(PebbleConfig{Dir: "db", Create: true, FS: vfs.NewMem()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,7 +21,7 @@ func checkpointAfterFlushes(t *testing.T, key *atrest.Key, pattern string) []str
 		}
 	}
 	dir := t.TempDir()
-	p, err := OpenPebble(PebbleConfig{Dir: filepath.Join(dir, "db"), Create: true, Key: key})
+	p, err := openDatabase(PebbleConfig{Dir: filepath.Join(dir, "db"), Create: true, Key: key})
 	must(err)
 	for round := range byte(4) {
 		must(p.Write([]state.Mutation{{Key: []byte{round}, Value: bytes.Repeat([]byte{1}, longLog)}}))

@@ -22,7 +22,7 @@ func TestDamagedManifestLeavesNoGap(t *testing.T) {
 	original := vfs.NewMem()
 	const keys = "abcdef"
 	for run := 0; run < len(keys); run += 2 {
-		p, err := OpenPebble(PebbleConfig{Dir: "db", FS: original, Create: run == 0})
+		p, err := openDatabase(PebbleConfig{Dir: "db", FS: original, Create: run == 0})
 		check(err)
 		check(p.Write([]state.Mutation{{Key: []byte{keys[run]}}}))
 		check(p.db.Flush())
@@ -43,7 +43,7 @@ func TestDamagedManifestLeavesNoGap(t *testing.T) {
 			check(err)
 			_, err = f.WriteAt([]byte{manifest[at] ^ 4}, int64(at))
 			check(errors.Join(err, f.Close()))
-			p, err := OpenPebble(PebbleConfig{Dir: "db", FS: damaged})
+			p, err := openDatabase(PebbleConfig{Dir: "db", FS: damaged})
 			if err != nil {
 				continue
 			}

@@ -18,7 +18,7 @@ import (
 const garbageRows, garbageRowSize = 6000, 3000
 
 // writeUnlisted sets the chosen rows of a table that no client lists, or deletes them if size is 0.
-func writeUnlisted(t *testing.T, p *Pebble, size int, isChosen func(row int) bool) {
+func writeUnlisted(t *testing.T, p *database, size int, isChosen func(row int) bool) {
 	var batch []state.Mutation
 	for i := range garbageRows {
 		if isChosen(i) {
@@ -30,7 +30,7 @@ func writeUnlisted(t *testing.T, p *Pebble, size int, isChosen func(row int) boo
 	}
 }
 
-func fillUnlisted(t *testing.T, fs vfs.FS) *Pebble {
+func fillUnlisted(t *testing.T, fs vfs.FS) *database {
 	p := openForDeletes(t, PebbleConfig{Dir: "db", FS: fs})
 	writeUnlisted(t, p, garbageRowSize, func(int) bool { return true })
 	p.deletes.compactAll()
@@ -39,12 +39,12 @@ func fillUnlisted(t *testing.T, fs vfs.FS) *Pebble {
 }
 
 // stopWatching ends the table's own watchGarbage, which would do the work of the one that a test starts.
-func stopWatching(p *Pebble) {
+func stopWatching(p *database) {
 	p.deletes.stop()
 	p.deletes.life, p.deletes.end = context.WithCancel(context.Background())
 }
 
-func awaitHalfSize(t *testing.T, p *Pebble) {
+func awaitHalfSize(t *testing.T, p *database) {
 	p.deletes.collecting.Go(func() { p.deletes.watchGarbage(time.Millisecond, p.deletes.compactAll) })
 	wait.Until(t, "the table has shrunk", func() bool { return p.db.Metrics().Total().TablesSize < garbageRows*garbageRowSize/2 })
 }
@@ -62,7 +62,7 @@ func TestDeletesBeforeARestartFreeTheirSpace(t *testing.T) {
 	if err := p.Close(); err != nil {
 		t.Fatal(err)
 	}
-	p, err := OpenPebble(PebbleConfig{Dir: "db", FS: fs})
+	p, err := openDatabase(PebbleConfig{Dir: "db", FS: fs})
 	if err != nil {
 		t.Fatal(err)
 	}

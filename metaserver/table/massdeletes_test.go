@@ -15,9 +15,9 @@ import (
 	"github.com/ashlar/ashlar/metaserver/state"
 )
 
-func openForDeletes(tb testing.TB, cfg PebbleConfig) *Pebble {
+func openForDeletes(tb testing.TB, cfg PebbleConfig) *database {
 	cfg.Create = true
-	p, err := OpenPebble(cfg)
+	p, err := openDatabase(cfg)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -26,7 +26,7 @@ func openForDeletes(tb testing.TB, cfg PebbleConfig) *Pebble {
 }
 
 // writeRows sets the rows 0, step, 2*step and so on of a folder of the bucket docs, or deletes them if size is 0.
-func writeRows(tb testing.TB, p *Pebble, folder string, rows, step, size int) {
+func writeRows(tb testing.TB, p *database, folder string, rows, step, size int) {
 	var batch []state.Mutation
 	for i := range rows {
 		batch = append(batch, state.Mutation{Key: fmt.Appendf(nil, "odocs\x00%s/%08d", folder, i*step), Value: securerandom.Bytes(size), Delete: size == 0})
@@ -40,7 +40,7 @@ func writeRows(tb testing.TB, p *Pebble, folder string, rows, step, size int) {
 }
 
 // countDeadRows is no listing, so it causes no compaction.
-func countDeadRows(tb testing.TB, p *Pebble) int {
+func countDeadRows(tb testing.TB, p *database) int {
 	it, err := p.db.NewIter(&pebble.IterOptions{})
 	if err != nil {
 		tb.Fatal(err)

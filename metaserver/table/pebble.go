@@ -59,7 +59,21 @@ type PebbleConfig struct {
 
 // Pebble is a table on disk. It is safe for concurrent use, but only one goroutine may
 // write at a time.
-type Pebble struct {
+type Pebble struct{ onDisk }
+
+// onDisk hides the fields of a database. Each importer would compile all generic code of pebble that they reach.
+type onDisk interface {
+	state.Table
+	Err() error
+	Sync() error
+	Flush()
+	ShortenLog(ctx context.Context) error
+	Size() uint64
+	Checkpoint(dir string) error
+	Close() error
+}
+
+type database struct {
 	db     *pebble.DB
 	cache  *pebble.Cache
 	health *health
@@ -74,6 +88,14 @@ type Pebble struct {
 
 // OpenPebble opens the database in cfg.Dir. With Create, it makes a new one.
 func OpenPebble(cfg PebbleConfig) (*Pebble, error) {
+	p, err := openDatabase(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return &Pebble{p}, nil
+}
+
+func openDatabase(cfg PebbleConfig) (*database, error) {
 	if cfg.CacheBytes == 0 {
 		cfg.CacheBytes = 64 << 20
 	}
@@ -90,7 +112,7 @@ func OpenPebble(cfg PebbleConfig) (*Pebble, error) {
 		// Pebble takes the memory of its memtables out of the cache, and keeps two of them.
 		cfg.MemTableBytes = min(memTableSize(cfg.FS, cfg.Dir), max(uint64(cfg.CacheBytes)/4, leastMemTable))
 	}
-	p := &Pebble{health: &health{dir: cfg.Dir, log: cfg.Logger, onFatal: cfg.OnFatal}, cache: pebble.NewCache(cfg.CacheBytes)}
+	p := &database{health: &health{dir: cfg.Dir, log: cfg.Logger, onFatal: cfg.OnFatal}, cache: pebble.NewCache(cfg.CacheBytes)}
 	// Pebble can watch the disk by itself, but it goes on doing so after a failed Open. So
 	// the disk monitor is started here, and releaseResources stops it.
 	cfg.FS, p.watch = vfs.WithDiskHealthChecks(cfg.FS, slowDisk, nil, p.health.logSlowDisk)
@@ -142,7 +164,7 @@ func memTableSize(fs vfs.FS, dir string) uint64 {
 
 // releaseResources releases the cache and the disk monitor, which pebble does not close
 // with the database.
-func (p *Pebble) releaseResources() error {
+func (p *database) releaseResources() error {
 	p.cache.Unref()
 	return p.watch.Close()
 }
@@ -187,10 +209,10 @@ func splitBeforeInline(first []byte) (_ pebble.SpanPolicy, end []byte, _ error) 
 }
 
 // Err returns the failure after which the table no longer responds; nil while it works.
-func (p *Pebble) Err() error { return p.health.failure() }
+func (p *database) Err() error { return p.health.failure() }
 
 // Get returns a copy of the value of key.
-func (p *Pebble) Get(key []byte) ([]byte, bool, error) {
+func (p *database) Get(key []byte) ([]byte, bool, error) {
 	if err := p.health.failure(); err != nil {
 		return nil, false, err
 	}
@@ -198,7 +220,7 @@ func (p *Pebble) Get(key []byte) ([]byte, bool, error) {
 }
 
 // Scan reads the rows as they are when it begins.
-func (p *Pebble) Scan(lower, upper []byte, fn func(key, value []byte) bool) error {
+func (p *database) Scan(lower, upper []byte, fn func(key, value []byte) bool) error {
 	if err := p.health.failure(); err != nil {
 		return err
 	}
@@ -207,14 +229,14 @@ func (p *Pebble) Scan(lower, upper []byte, fn func(key, value []byte) bool) erro
 
 // View returns a snapshot of the table. The rows that the snapshot shows keep their disk
 // space until it is closed.
-func (p *Pebble) View() state.View {
+func (p *database) View() state.View {
 	return &pebbleView{snapshot: p.db.NewSnapshot(), health: p.health, dead: p.dead}
 }
 
 // Write applies a sorted batch, which need not be durable when Write returns. After an
 // error the table no longer responds (*poison*). The error may come from the disk and
 // concern an earlier batch.
-func (p *Pebble) Write(sorted []state.Mutation) error {
+func (p *database) Write(sorted []state.Mutation) error {
 	if err := p.health.failure(); err != nil {
 		return err
 	}
@@ -238,7 +260,7 @@ func (p *Pebble) Write(sorted []state.Mutation) error {
 
 // commitBatch commits a batch. Pebble panics when it cannot write its log; commitBatch
 // returns that as an error.
-func (p *Pebble) commitBatch(b *pebble.Batch) (err error) {
+func (p *database) commitBatch(b *pebble.Batch) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("pebble: %v", r)
@@ -255,7 +277,7 @@ func stageMutation(b *pebble.Batch, m state.Mutation) error {
 }
 
 // Sync makes every Write that has returned durable.
-func (p *Pebble) Sync() error {
+func (p *database) Sync() error {
 	if err := p.health.failure(); err != nil {
 		return err
 	}
@@ -267,7 +289,7 @@ func (p *Pebble) Sync() error {
 
 // Flush starts flushing the memtables to SSTables. That makes their write-ahead log obsolete, and lets pebble remove
 // deleted rows from disk.
-func (p *Pebble) Flush() {
+func (p *database) Flush() {
 	if p.health.failure() == nil && p.lookups.end() == nil {
 		_, _ = p.db.AsyncFlush()
 	}
@@ -279,7 +301,7 @@ const longLog = 2 << 20
 
 // ShortenLog flushes the memtables if their write-ahead log is long, and waits for that. A checkpoint then has little
 // besides SSTables.
-func (p *Pebble) ShortenLog(ctx context.Context) error {
+func (p *database) ShortenLog(ctx context.Context) error {
 	if p.db.Metrics().WAL.Size < longLog {
 		return nil
 	}
@@ -296,7 +318,7 @@ func (p *Pebble) ShortenLog(ctx context.Context) error {
 }
 
 // Size returns the bytes of the current SSTables and write-ahead logs.
-func (p *Pebble) Size() uint64 {
+func (p *database) Size() uint64 {
 	m := p.db.Metrics()
 	return uint64(m.Total().TablesSize) + m.WAL.Size
 }
@@ -306,7 +328,7 @@ func (p *Pebble) Size() uint64 {
 // does not harm the table, unless pebble reports a fatal error. Checkpoint makes hard links
 // to the table files and copies the log of at most two memtables. So its cost does not grow
 // with the table.
-func (p *Pebble) Checkpoint(dir string) error {
+func (p *database) Checkpoint(dir string) error {
 	if err := p.health.failure(); err != nil {
 		return err
 	}
@@ -318,7 +340,7 @@ func (p *Pebble) Checkpoint(dir string) error {
 
 // Close closes the database. Every View must be closed before. Close may be called more
 // than once.
-func (p *Pebble) Close() (err error) {
+func (p *database) Close() (err error) {
 	if p.closed.Swap(true) {
 		return nil
 	}

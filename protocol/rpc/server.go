@@ -95,8 +95,8 @@ type Server struct {
 	cut  context.CancelFunc
 
 	// repeats rate-limits log lines about requests. reports does the same for clients' failure reports.
-	repeats loglimit.Limiter[incident]
-	reports loglimit.Limiter[string]
+	repeats loglimit.Limiter
+	reports loglimit.Limiter
 	// unavailable measures for how long the server has told clients to try again.
 	unavailable outage
 	// slow is the duration from which a request is logged as slow: trace.Slow, except in tests.

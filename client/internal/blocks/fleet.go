@@ -80,8 +80,8 @@ type Fleet struct {
 	up, down *inflight.Flow
 	windows  nodeWindows
 	disks    atomic.Int64
-	asks     queries[Prepared]
-	touches  queries[[]protocol.Claim]
+	asks     asker[Prepared]
+	touches  asker[[]protocol.Claim]
 	needs    needs
 	notifier *notifier
 
@@ -114,7 +114,8 @@ func NewFleet(cfg Config) *Fleet {
 	f.down = inflight.NewFlow(cfg.ExchangeTimeout, firstDown, smallBlock)
 	f.windows.of = map[protocol.NodeID]*nodeWindow{}
 	f.layouts.asking = make(chan struct{}, 1)
-	f.asks.maxWait = liveQueryWait
+	f.asks = &queries[Prepared]{maxWait: liveQueryWait}
+	f.touches = &queries[[]protocol.Claim]{}
 	f.notifier = newNotifier(f.meta, cfg.Logger)
 	f.work.Go(func() { f.notifier.run(f.ctx) })
 	return f

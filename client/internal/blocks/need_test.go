@@ -146,9 +146,10 @@ func TestLivePerBucket(t *testing.T) {
 		close(w.hold)
 		wg.Wait()
 		wait.Until(t, "nobody waits", func() bool {
-			w.fleet.asks.mu.Lock()
-			defer w.fleet.asks.mu.Unlock()
-			return len(w.fleet.asks.waiting) == 0
+			asks := w.fleet.asks.(*queries[Prepared])
+			asks.mu.Lock()
+			defer asks.mu.Unlock()
+			return len(asks.waiting) == 0
 		})
 	})
 }

@@ -11,6 +11,11 @@ import (
 // maxAsk bounds the block hashes in one batched request.
 const maxAsk = 256
 
+// asker hides queries from the importers of Fleet, each of which would compile its generic methods again.
+type asker[A any] interface {
+	ask(ctx context.Context, f *Fleet, bucket string, q *query[A], send sendBatch[A]) A
+}
+
 // queries batches queries about single blocks into shared requests. Queries that arrive while a request about their
 // bucket runs go into the next one.
 type queries[A any] struct {

@@ -262,9 +262,10 @@ func TestLive(t *testing.T) {
 		wait.Until(t, "all have asked", func() bool {
 			w.mu.Lock()
 			defer w.mu.Unlock()
-			w.fleet.asks.mu.Lock()
-			defer w.fleet.asks.mu.Unlock()
-			return len(w.prepared) == 1 && w.prepared[0]+len(w.fleet.asks.waiting["bucket"]) == 500
+			asks := w.fleet.asks.(*queries[Prepared])
+			asks.mu.Lock()
+			defer asks.mu.Unlock()
+			return len(w.prepared) == 1 && w.prepared[0]+len(asks.waiting["bucket"]) == 500
 		})
 		close(w.hold)
 		wg.Wait()

@@ -91,19 +91,33 @@ func Await(ctx context.Context, call func() ([]byte, error)) (body []byte, done 
 
 // Table has the nodes of a process by their advertised addresses. The zero Table is empty, and a nil one stays so. It is
 // safe for concurrent use.
-type Table struct{ nodes sync.Map }
+type Table struct {
+	mu    sync.RWMutex
+	nodes map[string]Node
+}
 
 // Add makes n the node at an address. n must be comparable.
 func (t *Table) Add(address string, n Node) {
-	if t != nil {
-		t.nodes.Store(address, n)
+	if t == nil {
+		return
 	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.nodes == nil {
+		t.nodes = map[string]Node{}
+	}
+	t.nodes[address] = n
 }
 
 // Remove removes n, unless another node has its address by now.
 func (t *Table) Remove(address string, n Node) {
-	if t != nil {
-		t.nodes.CompareAndDelete(address, n)
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.nodes[address] == n {
+		delete(t.nodes, address)
 	}
 }
 
@@ -112,7 +126,7 @@ func (t *Table) Find(address string) Node {
 	if t == nil {
 		return nil
 	}
-	found, _ := t.nodes.Load(address)
-	n, _ := found.(Node)
-	return n
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.nodes[address]
 }

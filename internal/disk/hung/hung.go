@@ -21,12 +21,22 @@ var ErrNoResponse = errors.New("the disk does not respond")
 type Guard struct{ running atomic.Pointer[call] }
 
 // Guards has one Guard for each name, such as a folder. Its zero value is ready, and it is safe for concurrent use.
-type Guards struct{ byName sync.Map }
+type Guards struct {
+	mu     sync.Mutex
+	byName map[string]*Guard
+}
 
 // Of returns the Guard of name.
 func (g *Guards) Of(name string) *Guard {
-	guard, _ := g.byName.LoadOrStore(name, new(Guard))
-	return guard.(*Guard)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.byName == nil {
+		g.byName = map[string]*Guard{}
+	}
+	if g.byName[name] == nil {
+		g.byName[name] = new(Guard)
+	}
+	return g.byName[name]
 }
 
 type call struct {

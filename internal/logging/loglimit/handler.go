@@ -27,10 +27,10 @@ type handler struct {
 
 // limiters has a Limiter for each message, so that a flood about many subjects hides no other message.
 type limiters struct {
-	byMessage [64]Limiter[string]
+	byMessage [64]Limiter
 }
 
-func (l *limiters) of(message string) *Limiter[string] {
+func (l *limiters) of(message string) *Limiter {
 	sum := uint(0)
 	for _, c := range []byte(message) {
 		sum = sum*31 + uint(c)

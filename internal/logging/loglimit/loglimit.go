@@ -26,16 +26,16 @@ const (
 	maxKeys = 1024
 )
 
-// Limiter decides which lines about repeated failures are logged. Failures with the same key are the same. The zero
-// Limiter is ready, and safe for concurrent use.
-type Limiter[K comparable] struct {
+// Limiter decides which lines about repeated failures are logged. Failures with the same key are the same, so keys
+// must be comparable. The zero Limiter is ready, and safe for concurrent use.
+type Limiter struct {
 	// Burst replaces DefaultBurst, unless it is 0.
 	Burst int
 	// MaxKeys replaces maxKeys, unless it is 0.
 	MaxKeys int
 
 	mu     sync.Mutex
-	series map[K]*series
+	series map[any]*series
 	// others is the rate-limit state shared by all keys that exceed the limit on tracked keys.
 	others series
 	swept  time.Time
@@ -48,7 +48,7 @@ type series struct {
 }
 
 // Allow reports whether this occurrence is logged, and then how many were skipped before it.
-func (l *Limiter[K]) Allow(key K, now time.Time) (skipped int, ok bool) {
+func (l *Limiter) Allow(key any, now time.Time) (skipped int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.seriesOf(key, now)
@@ -67,27 +67,27 @@ func (l *Limiter[K]) Allow(key K, now time.Time) (skipped int, ok bool) {
 	return skipped, true
 }
 
-func (l *Limiter[K]) seriesOf(key K, now time.Time) *series {
+func (l *Limiter) seriesOf(key any, now time.Time) *series {
 	if s := l.series[key]; s != nil {
 		return s
 	}
 	most := cmp.Or(l.MaxKeys, maxKeys)
 	if len(l.series) >= most && now.Sub(l.swept) > forgetAfter {
 		l.swept = now
-		maps.DeleteFunc(l.series, func(_ K, s *series) bool { return now.Sub(s.last) > forgetAfter })
+		maps.DeleteFunc(l.series, func(_ any, s *series) bool { return now.Sub(s.last) > forgetAfter })
 	}
 	if len(l.series) >= most {
 		return &l.others
 	}
 	if l.series == nil {
-		l.series = map[K]*series{}
+		l.series = map[any]*series{}
 	}
 	l.series[key] = &series{}
 	return l.series[key]
 }
 
 // Log logs the failure with this key. If the line is rate-limited, Log demotes it to Debug and returns false.
-func (l *Limiter[K]) Log(log *slog.Logger, key K, level slog.Level, message string, args ...any) bool {
+func (l *Limiter) Log(log *slog.Logger, key any, level slog.Level, message string, args ...any) bool {
 	skipped, ok := l.Allow(key, time.Now())
 	if !ok {
 		level = slog.LevelDebug

@@ -10,7 +10,7 @@ import (
 )
 
 func TestIntervalsGrow(t *testing.T) {
-	var l Limiter[string]
+	var l Limiter
 	begun := time.Unix(1e9, 0)
 	var logged []int
 	counted := 0
@@ -32,7 +32,7 @@ func TestIntervalsGrow(t *testing.T) {
 }
 
 func TestKeysAreBounded(t *testing.T) {
-	var l Limiter[int]
+	var l Limiter
 	now, logged := time.Unix(1e9, 0), 0
 	for key := range 10 * maxKeys {
 		if _, ok := l.Allow(key, now); ok {
@@ -51,7 +51,7 @@ func TestHandler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		log := slog.New(NewHandler(slog.NewTextHandler(&out, nil)))
-		var own Limiter[int]
+		var own Limiter
 		for i := range 100 {
 			log.Warn("silent", "node", 1, "error", i)
 			log.With("node", 2).Warn("silent", "error", i)

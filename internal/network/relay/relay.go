@@ -37,20 +37,22 @@ type Probe func(ctx context.Context, addr, via string, timeout time.Duration) er
 
 // Paths has the path to each server. Clients with the same certificate may share one.
 type Paths struct {
-	find   func(addr string) []string
-	log    *slog.Logger
-	life   context.Context
-	end    context.CancelFunc
-	checks chan struct{}
-	// of has the *Destination of each address.
-	of       sync.Map
+	find     func(addr string) []string
+	log      *slog.Logger
+	life     context.Context
+	end      context.CancelFunc
+	checks   chan struct{}
 	followed followedLinks
+
+	mu sync.Mutex
+	of map[string]*Destination
 }
 
 // NewPaths returns Paths with direct paths. find returns the client addresses of the metaservers that may relay to addr.
 // log may be nil.
 func NewPaths(find func(addr string) []string, log *slog.Logger) *Paths {
 	r := &Paths{find: find, log: cmp.Or(log, slog.New(slog.DiscardHandler)), checks: make(chan struct{}, maxChecks)}
+	r.of = map[string]*Destination{}
 	r.life, r.end = context.WithCancel(context.Background())
 	return r
 }
@@ -87,11 +89,15 @@ func (r *Paths) DestinationOf(addr string) *Destination {
 	if r == nil {
 		return nil
 	}
-	d := &Destination{paths: r, addr: addr}
-	d.path.Store(newPath(""))
-	d.Checked.Store(&time.Time{})
-	known, _ := r.of.LoadOrStore(addr, d)
-	return known.(*Destination)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.of[addr] == nil {
+		d := &Destination{paths: r, addr: addr}
+		d.path.Store(newPath(""))
+		d.Checked.Store(&time.Time{})
+		r.of[addr] = d
+	}
+	return r.of[addr]
 }
 
 // CurrentPath returns the path for new connections.

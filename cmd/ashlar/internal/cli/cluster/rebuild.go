@@ -9,13 +9,13 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/lossreport"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/cmd/backup"
@@ -137,7 +137,7 @@ func (r *rebuild) run(ctx context.Context, a *app.App, file string) (err error) 
 	if err := fetched.Save(file, public); err != nil {
 		return err
 	}
-	out := report.Rebuilt{
+	out := rebuildResult{
 		File: file, Cluster: taken.Cluster.String(), Made: taken.Time,
 		Generation: nextGeneration(found[0], sources), Report: file + ".report",
 		ManifestErrors: search.Failures,
@@ -269,7 +269,24 @@ func writeLossReport(ctx context.Context, path string, fetched *backup.Fetched, 
 	return loss, err
 }
 
-func printRebuilt(a *app.App, r report.Rebuilt, asked int) error {
+// rebuildResult is what `ashlar rebuild -o json` prints.
+type rebuildResult struct {
+	// File is the rebuilt metadata backup. Generation is the lowest recovery generation (a counter that each restore
+	// raises) with which a metaserver can start from it.
+	File       string    `json:"file"`
+	Generation uint32    `json:"generation"`
+	Cluster    string    `json:"cluster"`
+	Made       time.Time `json:"made"`
+	// EncryptedFor is the last characters of the recovery key that decrypts File; empty if File is unencrypted.
+	EncryptedFor string `json:"encrypted_for_recovery_key,omitempty"`
+	// Report is the file that lists what was lost.
+	Report string      `json:"report"`
+	Loss   backup.Loss `json:"loss"`
+	// ManifestErrors has a message for each blockserver that could not read all its manifests.
+	ManifestErrors []string `json:"manifest_errors,omitempty"`
+}
+
+func printRebuilt(a *app.App, r rebuildResult, asked int) error {
 	l := r.Loss
 	rows := [][]string{
 		{"found", fmt.Sprintf("metadata of version %s, made %s", l.Version, text.Time(r.Made.Local()))},

@@ -11,7 +11,6 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/inventory"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -45,7 +44,7 @@ func runSalvage(ctx context.Context, a *app.App, c *client.Client, dryRun bool) 
 	if err != nil {
 		return err
 	}
-	out := report.Salvaged{DryRun: dryRun, Unasked: []uint32{}}
+	out := salvageResult{DryRun: dryRun, Unasked: []uint32{}}
 	leftOut := func(node uint32, err error) {
 		out.Unasked = append(out.Unasked, node)
 		a.Screen.Notef("node %d is left out: %v", node, err)
@@ -90,7 +89,32 @@ func withGaps(
 	return use(gaps)
 }
 
-func printSalvaged(a *app.App, s report.Salvaged) error {
+// salvageResult is the result of `ashlar salvage`. It counts the referenced blocks that have no intact copy on any reachable
+// node.
+type salvageResult struct {
+	// Salvaged counts the blocks reconstructed from parity. They were also stored, unless DryRun is set.
+	Salvaged uint64 `json:"salvaged_blocks"`
+	DryRun   bool   `json:"dry_run"`
+	// Decodable counts the blocks that the cluster rebuilds by itself, and Lost those that cannot be reconstructed.
+	Decodable uint64 `json:"decodable_blocks"`
+	Lost      uint64 `json:"lost_blocks"`
+	// Unasked are the nodes that did not respond.
+	Unasked []uint32 `json:"unasked_nodes"`
+}
+
+// Count increments the counter for one block's outcome.
+func (s *salvageResult) Count(fate inventory.Fate) {
+	switch fate {
+	case inventory.Salvageable:
+		s.Salvaged++
+	case inventory.Decodable:
+		s.Decodable++
+	case inventory.Lost:
+		s.Lost++
+	}
+}
+
+func printSalvaged(a *app.App, s salvageResult) error {
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(s)
 	}

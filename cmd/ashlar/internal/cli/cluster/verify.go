@@ -59,7 +59,7 @@ func verifyCluster(ctx context.Context, a *app.App, c *client.Client, read bool)
 	if err != nil {
 		return err
 	}
-	out := report.Verified{
+	out := verifyResult{
 		Counts: map[inventory.Wrong]uint64{}, Findings: []inventory.Finding{}, Unasked: []uint32{},
 		LeftOut: []string{}, Scrub: report.SumScrubs(status.GetNodes()),
 	}
@@ -98,7 +98,7 @@ func verifyCluster(ctx context.Context, a *app.App, c *client.Client, read bool)
 		err = checkMetadata(ctx, a, c, status.GetCounters(), progress, &out)
 	}
 	if progress.Clear(); err != nil {
-		out.LeftOut = append(out.LeftOut, report.MetadataCheck)
+		out.LeftOut = append(out.LeftOut, metadataCheck)
 		if ctx.Err() != nil {
 			err = protocol.Errorf(protocol.Canceled, "verify was interrupted; run it again to check everything")
 		}
@@ -213,7 +213,7 @@ func countFeedEvents(ctx context.Context, c *client.Client) (events uint64, _ er
 }
 
 // checkMetadata has the leader recount its rows, and check their invariants.
-func checkMetadata(ctx context.Context, a *app.App, c *client.Client, n *pb.Counters, progress *terminal.Status, out *report.Verified) error {
+func checkMetadata(ctx context.Context, a *app.App, c *client.Client, n *pb.Counters, progress *terminal.Status, out *verifyResult) error {
 	leader, addr, err := cmdutil.ConnectLeader(ctx, a, "")
 	if err != nil {
 		return err
@@ -238,7 +238,7 @@ func checkMetadata(ctx context.Context, a *app.App, c *client.Client, n *pb.Coun
 	return err
 }
 
-func printVerified(a *app.App, v report.Verified) error {
+func printVerified(a *app.App, v verifyResult) error {
 	if a.Screen.JSON {
 		if err := a.Screen.PrintJSON(v); err != nil {
 			return err

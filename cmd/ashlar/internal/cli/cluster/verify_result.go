@@ -1,14 +1,15 @@
-package report
+package cluster
 
 import (
 	"slices"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/inventory"
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// Verified is what `ashlar verify -o json` prints.
-type Verified struct {
+// verifyResult is what `ashlar verify -o json` prints.
+type verifyResult struct {
 	inventory.Sums
 	// Counts has the number of problems of each kind. Findings lists the first problems found.
 	Counts   map[inventory.Wrong]uint64 `json:"counts"`
@@ -17,7 +18,7 @@ type Verified struct {
 	Unasked []uint32 `json:"unasked"`
 	// Scrub says when the blockservers last read and checked all files. It is absent until the
 	// leader has asked them.
-	Scrub *Scrub `json:"scrub,omitempty"`
+	Scrub *report.Scrub `json:"scrub,omitempty"`
 	// Drift: the counters in the metadata differ from a recount of its rows. Broken is the first violated invariant.
 	Drift  bool   `json:"drift"`
 	Broken string `json:"broken"`
@@ -25,11 +26,11 @@ type Verified struct {
 	LeftOut []string `json:"left_out"`
 }
 
-// MetadataCheck is in Verified.LeftOut if Drift and Broken are unknown.
-const MetadataCheck = "the counters and invariants of the metadata"
+// metadataCheck is in verifyResult.LeftOut if Drift and Broken are unknown.
+const metadataCheck = "the counters and invariants of the metadata"
 
 // Err is nil if every copy that the metadata records is there and good, and every block has enough of them.
-func (v Verified) Err() error {
+func (v verifyResult) Err() error {
 	switch c := v.Counts; {
 	case c[inventory.Missing]+c[inventory.Corrupt]+c[inventory.Few] > 0:
 		return protocol.Errorf(protocol.Corrupt,
@@ -47,9 +48,9 @@ func (v Verified) Err() error {
 }
 
 // CountersText says whether the counters in the metadata match its rows.
-func (v Verified) CountersText() string {
+func (v verifyResult) CountersText() string {
 	switch {
-	case slices.Contains(v.LeftOut, MetadataCheck):
+	case slices.Contains(v.LeftOut, metadataCheck):
 		return "not checked"
 	case v.Broken != "":
 		return "an invariant is violated: " + v.Broken
