@@ -1,6 +1,8 @@
 module github.com/ashlar/ashlar
 
-go 1.26.5
+go 1.26.6
+
+toolchain go1.26.8
 
 require (
 	filippo.io/age v1.3.2

@@ -1,6 +1,8 @@
 module github.com/ashlar/ashlar/cmd/ashlar/internal/bench/peers
 
-go 1.26.5
+go 1.26.6
+
+toolchain go1.26.8
 
 replace github.com/ashlar/ashlar => ../../../../..
 
