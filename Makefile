@@ -24,6 +24,9 @@ DIST    ?= $(CURDIR)/dist
 IMAGE_PREFIX ?=
 # Released programs need no C library, and have no path of the machine that built them.
 STATIC  := CGO_ENABLED=0 GOFLAGS="-buildvcs=false -trimpath -tags=pebblegozstd"
+# `install`, `demo` and `test` share what they compile. They leave out C and the information for debuggers, and let the
+# compiler collect its garbage less often. The programs themselves, and so the tests, keep Go's defaults.
+QUICK   := CGO_ENABLED=0 GOFLAGS="$(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false '-toolexec=env GOGC=300'"
 
 # Where the links of `make site` find source files, and the site's own address if it is known.
 REPOSITORY ?= https://$(MODULE)
@@ -78,7 +81,7 @@ build: ## compile everything; the command goes to bin/ashlar
 	$(GO) build $(FLAGS) -o $(BIN)/ashlar ./cmd/ashlar
 
 install: ## install the command into Go's bin folder
-	$(GO) install $(FLAGS) ./cmd/ashlar
+	$(QUICK) $(GO) install -ldflags "-w $(STAMP)" ./cmd/ashlar
 
 static: ## the command as it is released, for GOOS and GOARCH; it goes to BIN
 	$(STATIC) $(GO) build -ldflags "-s -w $(STAMP)" -o $(BIN)/ ./cmd/ashlar
@@ -98,10 +101,10 @@ $(BIN)/site-tools/installed: deploy/site/requirements.txt
 	touch $@
 
 demo: ## the main job end to end: a cluster, real files in, the same files out
-	$(GO) run ./cmd/ashlar demo
+	$(QUICK) $(GO) run ./cmd/ashlar demo
 
 test: ## the quick tier of the tests
-	CGO_ENABLED=0 $(GO) test -vet=off ./...
+	$(QUICK) $(GO) test -vet=off ./...
 
 ci: ## what every change must pass
 	.ci/run
@@ -125,8 +128,8 @@ release-check: ## what must pass before figures in the docs are renewed; takes h
 long: ## the random tests of the state at their full length
 	$(RELEASE) -timeout 0 ./metaserver/state
 
-race: ## the quick tier under the race detector
-	$(GO) test -race ./...
+race: ## the tier ci under the race detector
+	ASHLAR_TIER=ci $(GO) test -race ./...
 
 lint: ## formatting, vet, staticcheck and actionlint
 	@unformatted=$$($(GO) run $(GOFUMPT) -l $$(git ls-files '*.go' | grep -v -e '\.pb\.go$$' -e '/testdata/')); \

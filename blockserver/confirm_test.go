@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -75,6 +76,7 @@ func TestNodeObeysOnlyWhatItsLeaderConfirms(t *testing.T) {
 }
 
 func TestNodeFollowsALaterGenerationOnlyWithoutALeader(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	own, listed, trial := newLeader(t, 1), newLeader(t, 2), newLeader(t, 3)
 	cfg := configFor(t, own.addr)

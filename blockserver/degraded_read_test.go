@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -135,6 +136,7 @@ func TestStandInTriesTheCopyFirst(t *testing.T) {
 }
 
 func TestStandInPassesOverNodesThatHang(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	b := newStripeBed(t)
 	for position := range stripeParity {

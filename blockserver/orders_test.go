@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
 	"github.com/ashlar/ashlar/blockserver/orders"
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -147,6 +148,7 @@ func TestOrderCopyFromALiar(t *testing.T) {
 
 // If a source reports a wrong size, the block is fetched from the next source alone.
 func TestOrderCopyAfterAWrongSize(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	good := startReady(t)
 	for _, size := range []int{100, 9 << 20} {

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -89,6 +90,7 @@ func TestLateDiskIsUsed(t *testing.T) {
 }
 
 func TestOnlyAForgottenDiskIsReplaced(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	cfg, second := newTwoDisks(t)
 	mustDo(t, os.WriteFile(filepath.Join(second, "data", "ashlar-disk.json"), []byte("bit rot"), 0o600))
@@ -119,6 +121,7 @@ func TestOnlyAForgottenDiskIsReplaced(t *testing.T) {
 }
 
 func TestNewDiskWaitsForAFailedOneWithLastCopies(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	cfg, second := newTwoDisks(t)
 	third := filepath.Join(t.TempDir(), "blocks")
@@ -169,6 +172,7 @@ func (w textWatcher) Write(p []byte) (int, error) {
 }
 
 func TestDiskThatLeavesWhileTheNodeClosesIsNotFormatted(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	cfg, second := newTwoDisks(t)
 	first := cfg.Data[0].Path

@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -276,6 +277,7 @@ func TestAPieceOfAnotherFormIsReportedAndPassedOver(t *testing.T) {
 
 // A data piece is sent unverified, so its reader reports it. Parity is verified by its own node.
 func TestARottenPieceIsFoundAndPassedOver(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	b := newStripeBedOf(t, stripeBlocks(), stripeParity+1, func() store.Dir { return store.Dir{Path: t.TempDir()} })
 	for _, position := range []int{0, 1, stripeData} {

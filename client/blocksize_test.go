@@ -8,12 +8,14 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/ashlartest"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 func TestBlockSizeOfBucket(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newWorld(t)
 	const large = 2 << 20
 	// cuts reports whether a put of c cuts new content into blocks of this size.
@@ -56,6 +58,7 @@ func TestBlockSizeOfBucket(t *testing.T) {
 }
 
 func TestCutOfBucket(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newWorld(t)
 	content := randomBytes(w.rng, 4<<20)
 	blocks := func(c *client.Client, opts ...client.Option) int {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -83,6 +84,7 @@ func (w *world) holdRequests(
 
 // TestBlocksInFlight counts what reaches six blockservers at once. The fixed budget holds two blocks.
 func TestBlocksInFlight(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const nodes, blocks, size = 6, 24, 40 << 10
 	shared := newWorld(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(nodes))
 	growing := client.Config{BlockSize: size, MemoryBudget: 2 * size, MaxMemoryBudget: 2 * blocks * size}

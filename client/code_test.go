@@ -9,12 +9,14 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 func TestCodeOfBucket(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newWorld(t, ashlartest.WithMetaservers(1))
 	ctx := t.Context()
 	code, _ := protocol.NewCode(2, 1)
@@ -65,6 +67,7 @@ func TestCodeOfBucket(t *testing.T) {
 }
 
 func TestMoreCopiesConvertALockedVersionThatKeptItsCode(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newWorld(t, ashlartest.WithMetaservers(1))
 	code, _ := protocol.NewCode(2, 1)
 	lock := client.BucketChange{Code: &code, Versioning: client.VersioningEnabled, ObjectLock: true, DefaultRetention: &client.DefaultRetention{Mode: client.Compliance, Days: 1}}

@@ -102,6 +102,7 @@ func testCompose(t *testing.T, w *world) {
 
 // TestCopyRefusals: a call that fails stores and deletes nothing.
 func TestCopyRefusals(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newWorld(t)
 	ctx := t.Context()
 	big := randomBytes(w.rng, 300<<10)
@@ -157,6 +158,7 @@ func testMove(t *testing.T, w *world) {
 // testCopyWhileReplaced: a copy of an object that others replace is one of its contents, not a mixture, or
 // the copy ends with ErrChanged.
 func testCopyWhileReplaced(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	ctx := t.Context()
 	contents := [][]byte{bytes.Repeat([]byte("first"), 100<<10), bytes.Repeat([]byte("other"), 100<<10)}
 	w.put(w.bucket, "source", contents[0], client.WithBlockSize(1024))
@@ -201,6 +203,7 @@ func testCopyWhileReplaced(t *testing.T, w *world) {
 
 // testCopyToMoreCopies: a copy to a bucket that asks for more copies of its blocks gets them first.
 func testCopyToMoreCopies(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	w.setBucket(w.c, withCopies(1))
 	for name, size := range inorder.Of(map[string]int{"short": 5000, "long": 300 << 10}) {
 		content := randomBytes(w.rng, size)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -64,6 +65,7 @@ func TestCompression(t *testing.T) {
 
 // TestCodingOfMixedCompressions: the copies of a block differ in their compression when the leader erasure codes it.
 func TestCodingOfMixedCompressions(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newStripeWorld(t)
 	const blockSize = 256 << 10
 	w.setBucket(w.c, client.BucketChange{CodeWrites: new(false)})

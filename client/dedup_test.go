@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -45,6 +46,7 @@ func TestBlocksTravelOnce(t *testing.T) {
 }
 
 func TestManyPages(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newWorld(t)
 	const blockSize, blocks = 4 << 10, 2500
 	// Use few different blocks, so that fewer files need to be synced.

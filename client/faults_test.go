@@ -277,6 +277,7 @@ func TestLeaderKilled(t *testing.T) {
 }
 
 func TestCancel(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newWorld(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	endless := &gate{parts: make([][]byte, 1000), before: func(part int) {
@@ -323,6 +324,7 @@ func TestCancel(t *testing.T) {
 // TestReplacedWhileRead: a reader without a hold returns bytes of its own version or an error, never a
 // mixture of two versions.
 func TestReplacedWhileRead(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newWorld(t)
 	content, other := randomBytes(w.rng, 12<<20), randomBytes(w.rng, 12<<20)
 	w.put("bucket", "object", content)
@@ -352,6 +354,7 @@ func TestReplacedWhileRead(t *testing.T) {
 
 // TestNoLeader: stale reads work without a leader.
 func TestNoLeader(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newWorld(t)
 	content := randomBytes(w.rng, 100_000)
 	w.put("bucket", "object", content)

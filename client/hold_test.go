@@ -9,6 +9,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/embedded"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -46,6 +47,7 @@ func (w *world) awaitNothingLeft() {
 }
 
 func TestReadOutlivesItsObject(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newWorldWithoutGrace(t)
 	for _, blocks := range []int{protocol.MaxBlocksPerPage + 5, 5} {
 		content := w.putSmallBlocks("object", blocks)
@@ -91,6 +93,7 @@ func TestReadHoldsWhatHasEnded(t *testing.T) {
 }
 
 func TestHoldOfAGoneClientExpires(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newWorldWithoutGrace(t, func(c *embedded.Config) { c.Timing.SessionIdle = time.Second })
 	// The writer's session is as short. On a busy machine it expires, and the blocks are collected before their commit.
 	wait.Until(t, "the object is stored", func() bool {
@@ -117,6 +120,7 @@ func TestHoldOfAGoneClientExpires(t *testing.T) {
 
 // The object whose blocks a put from a pipe reuses is deleted while the pipe pauses.
 func TestPutKeepsWhatItReuses(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newWorldWithoutGrace(t)
 	old := w.putSmallBlocks("old", 40)
 	rest := randomBytes(w.rng, 2*client.MinBlockSize)
@@ -135,6 +139,7 @@ func TestPutKeepsWhatItReuses(t *testing.T) {
 
 // A put of one block has no pause of its source. Its last step lets the other object go.
 func TestPutKeepsItsOnlyBlock(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newWorldWithoutGrace(t)
 	content := randomBytes(w.rng, 100<<10)
 	w.put("bucket", "old", content)

@@ -69,6 +69,7 @@ func (r *webhookReceiver) awaitKey(t *testing.T, key string) []s3event.Record {
 }
 
 func testWebhooks(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	ctx, operator := t.Context(), admin.New(w.c)
 	must := func(err error) {
 		t.Helper()

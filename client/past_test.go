@@ -10,6 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/embedded"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -126,6 +127,7 @@ func testMoments(t *testing.T, w *world) {
 
 // The blocks of a snapshot outlive garbage collection, and those of a running read outlive the snapshot.
 func TestSnapshotKeepsBlocksUntilItIsDeleted(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newWorldWithoutGrace(t, func(c *embedded.Config) { c.Timing.TrashTick = 20 * time.Millisecond })
 	content := w.putSmallBlocks("object", protocol.MaxBlocksPerPage+5)
 	s := w.snapshot("before")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // lossy forwards connections to a server. Sometimes it closes one after the server has
@@ -81,6 +82,7 @@ func (p *lossy) forward(conn net.Conn) {
 
 // TestResponsesLost: a change whose response was lost is sent again and runs only once.
 func TestResponsesLost(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newWorld(t, ashlartest.WithMetaservers(1))
 	p := newLossy(t, w.Endpoints()[0])
 	p.every.Store(3)

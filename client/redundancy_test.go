@@ -9,6 +9,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/inorder"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -102,6 +103,7 @@ func testRedundancy(t *testing.T, w *world) {
 // then down after an upload has begun. The metaservers refuse claims that are too few,
 // and the client renews them.
 func TestRedundancyChanges(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newWorld(t)
 	other := w.Open(client.Config{})
 	w.setBucket(other, withCopies(1))
@@ -156,6 +158,7 @@ func TestRedundancyWithoutNodes(t *testing.T) {
 // testRenew: a renewed object has the bucket's current replication factor and is otherwise
 // the same, with one page of blocks or several. Blocks with too few copies get more.
 func testRenew(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	ctx := t.Context()
 	w.setBucket(w.c, withCopies(1))
 	// Many blocks, but few different ones.

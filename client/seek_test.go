@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -264,6 +265,7 @@ func testZip(t *testing.T, w *world) {
 
 // A Reader on demand may fetch its blocks long after Get, so it holds even a single one.
 func TestSeekOutlivesItsObject(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newWorldWithoutGrace(t)
 	outlive := func(name string, content []byte) {
 		c := w.Open(client.Config{})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -92,6 +93,7 @@ func (w *world) loseTwoNodes() {
 }
 
 func TestStripesAtWriteTime(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newStripeWorld(t)
 	const blocks = protocol.MaxBlocksPerPage + 5
 	paged := randomBytes(w.rng, blocks*pieceSize)
@@ -190,6 +192,7 @@ func TestTailFillsAStripe(t *testing.T) {
 
 // TestCutByContentWithCodedWrites: blocks of many sizes get a stripe or enough copies, and are shared in both forms.
 func TestCutByContentWithCodedWrites(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newStripeWorld(t)
 	w.createWith(client.BucketChange{CutByContent: new(true), BlockSize: new(protocol.MinBucketBlockSize)})
 	monday := randomBytes(w.rng, 4<<20)

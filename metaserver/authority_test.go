@@ -176,6 +176,7 @@ func TestLostSuccessor(t *testing.T) {
 // TestLeaderWithoutNewCertificate: the old authority stays as long as the leader itself cannot save a certificate from
 // the new one. Otherwise all others would refuse the leader.
 func TestLeaderWithoutNewCertificate(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	g, _, _ := startOwnGroup(t)
 	g.waitReady()
@@ -254,6 +255,7 @@ func TestRevokedBlockserver(t *testing.T) {
 // run again without it. Who has logged in since gets a new certificate as ever. The others are refused after the last step,
 // also on connections that are open.
 func TestLogInAgain(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	g, _, kept := startOwnGroup(t)
 	g.client.Close()
@@ -331,6 +333,7 @@ func TestLogInAgainTooLate(t *testing.T) {
 
 // TestRevokedMetaserver: a metaserver whose certificate was revoked makes itself one with a new key, and works on.
 func TestRevokedMetaserver(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	g, second, kept := startOwnGroup(t)
 	g.configs = append(g.configs, second)
@@ -445,6 +448,7 @@ func issueWithID(t *testing.T, text []byte, role trust.Roles, id string, hosts .
 // TestLateJoin: the old authority is not dropped while a metaserver joins that has only this one. After it was dropped,
 // such a metaserver is refused, because nobody would trust it.
 func TestLateJoin(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	g, _, kept := startOwnGroup(t)
 	leader := g.leader()
@@ -478,6 +482,7 @@ func TestLateJoin(t *testing.T) {
 // TestReplacementOutlivesGeneration: a new generation begins while the authority is being replaced. The replacement goes
 // on with the same successor.
 func TestReplacementOutlivesGeneration(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	g, _, kept := startOwnGroup(t)
 	operator := issueAs(t, kept, trust.Admin)

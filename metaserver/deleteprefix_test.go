@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -45,6 +46,7 @@ func (g *group) prefixJob(job *pb.Version) *pb.PrefixJobInfo {
 // TestDeletePrefixAcrossLeaders: the leader stops in the middle of a delete. The next
 // leader continues there, and every object is deleted once.
 func TestDeletePrefixAcrossLeaders(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	g := startGroup(t, 3, nil)
 	const objects = 4000

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
@@ -154,6 +155,7 @@ func (g *group) awaitComparedDigests(t *testing.T) {
 // A replica whose state differs from the majority's stops, whether it leads or not. The
 // others go on.
 func TestTheOddReplicaStops(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	for _, tc := range []struct {
 		leads bool

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/metaserver"
@@ -206,6 +207,7 @@ func TestEncryptedFolderShowsNothing(t *testing.T) {
 }
 
 func TestRootKeyOfAMetaserver(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	old, next := newRootKeys(), newRootKeys()
 	g := startKeyedGroup(t, old)

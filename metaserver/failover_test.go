@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
@@ -161,6 +162,7 @@ func TestRunEndsWithItsContext(t *testing.T) {
 }
 
 func TestMinorityKnowsNoLeader(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	g := startGroup(t, 3, nil)
 	leader := g.leader()

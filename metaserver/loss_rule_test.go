@@ -4,6 +4,7 @@ import (
 	"iter"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -80,6 +81,7 @@ func TestWithoutANewerBackupARecoveryIsJudgedAsReleased(t *testing.T) {
 }
 
 func TestARecoverySkipsOnlyAnUnreadableBackup(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	for l := range eachLoss() {
 		l.backup.Version = protocol.Version{Generation: 1, Counter: 9}

@@ -65,6 +65,7 @@ func (g *group) lost(join ...string) *group {
 // nobody of the new one. They serve nothing once a blockserver tells that it has seen the new
 // generation. A newcomer that finds both groups joins the new one, even if that responds later.
 func TestTheLostComeBackTogether(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	g, cfg, blockserver := loseMajorityWith(t)
 	g.configs[2] = elsewhere(cfg)

@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/scrub"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/pacing/yield"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -124,6 +125,7 @@ func isPassDone(s scrub.Status) bool { return s.Permille == 1000 }
 // TestPass: a pass finds all bad files and reports them. The status shows when the disk was
 // verified, and the next pass begins when it is due.
 func TestPass(t *testing.T) {
+	tier.Need(t, tier.CI)
 	b := newBed(t)
 	b.must(b.open())
 	var hashes []protocol.Hash

@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -35,6 +36,7 @@ func onBothKindsOfDisk(t *testing.T, test func(*testing.T, atrest.Keys)) {
 }
 
 func TestConformanceEncrypted(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	storetest.RunEncrypted(t, func(testing.TB) (durable.FS, string) { return crashfs.New(crashfs.Config{}), "memory" })
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -24,6 +25,7 @@ func (unlocked) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil 
 // TestGrowth stores 1,200 small blocks, or as many as ASHLAR_BLOCKS says, and reports how long
 // the parts of a blockserver's life take with them. Afterwards all blocks must be there.
 func TestGrowth(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const writers, stages = 64, 10
 	blocks := 1200
 	if s := os.Getenv("ASHLAR_BLOCKS"); s != "" {

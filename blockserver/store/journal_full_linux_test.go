@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -34,6 +35,7 @@ func waitForRelease(t *testing.T, image string) {
 // nothing more fits, and then cuts the power. The next start has all that was acknowledged, and
 // so has the one after a clean stop.
 func TestCutOnAFullFileSystem(t *testing.T) {
+	tier.Need(t, tier.CI)
 	if os.Getuid() != 0 {
 		t.Skip("mounting a file system takes root")
 	}

@@ -15,12 +15,14 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // TestRecountOfManyFiles: after a kill, a disk without a journal, and with so many blocks that their files are counted
 // in parallel, counts damaged files too, leaves out those with another name, and does not start if a folder cannot be read.
 func TestRecountOfManyFiles(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const blocks = 1100
 	dir := t.TempDir()
 	open := func() (*store.Store, error) {

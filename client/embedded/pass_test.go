@@ -221,6 +221,7 @@ func TestInventedCopies(t *testing.T) {
 
 // TestPassAfterRestart: a client continues while all servers are restarted one by one.
 func TestPassAfterRestart(t *testing.T) {
+	tier.Need(t, tier.CI)
 	a := trusttest.New(t)
 	c := startProtected(t, a)
 	cl := openTLS(t, c, a.Issue(trust.Client))

@@ -20,6 +20,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -31,6 +32,7 @@ const (
 
 // TestAdoption has the gateways of an upgraded cluster.
 func TestAdoption(t *testing.T) {
+	tier.Need(t, tier.CI)
 	newWorld(t).upgraded().run(map[string]func(*testing.T, *world){
 		"Interrupted": testInterruptedAdoption, "Racing": testRacingAdoptions, "OddSettings": testAdoptionOfOddSettings, "Refused": testRefusedAdoption,
 		"FirstUse": testAdoptionOnFirstUse, "WithinRequests": testAdoptionWithinRequests,

@@ -8,12 +8,14 @@ import (
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 func TestUploadOutlastsItsKey(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	g, half := newGranted(t), text(2<<20)
 	g.must(200, "PUT", "/slow", "")

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/security/securerandom"
 	"github.com/ashlar/ashlar/protocol"
@@ -16,6 +17,7 @@ import (
 
 // TestUploadsReserveQuota: each kind of upload is refused while another put has reserved the quota, and works afterwards.
 func TestUploadsReserveQuota(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const bucket, quota, size = "reserved", 4 << 20, 8 << 10
 	w, body := newWorld(t).openBucket(bucket), strings.Repeat("x", size)
 	if _, err := w.c.SetBucket(t.Context(), bucket, client.BucketChange{QuotaBytes: new(int64(quota))}); err != nil {

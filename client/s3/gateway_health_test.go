@@ -7,10 +7,12 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 )
 
 func TestAGatewayWithAWrongClockIsNotReady(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newWorld(t)
 	var ahead atomic.Int64
 	ahead.Store(int64(2 * time.Hour))

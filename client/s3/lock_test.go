@@ -77,6 +77,7 @@ func (w *world) signedFormFields(bucket string, header []string) (form string) {
 }
 
 func TestObjectLock(t *testing.T) {
+	tier.Need(t, tier.CI)
 	shared := newWorld(t)
 	part := func(name string, run func(*testing.T, *world)) {
 		t.Run(name, func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/minio/moving"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -92,6 +93,7 @@ func (b *moveBed) openDelayed() (ctx context.Context, c *client.Client, deliver 
 }
 
 func TestLateImportBringsNothingBack(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const path = "/plain/" + lateName
 	// Each begins an import, gives it up, and leaves b with the server that goes on.
 	endings := map[string]func(*moveBed) (deliver func()){

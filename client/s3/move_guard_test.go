@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/minio/movemark"
 	"github.com/ashlar/ashlar/internal/minio/moving"
@@ -149,6 +150,7 @@ func TestLifecycleWaitsForTheMove(t *testing.T) {
 }
 
 func TestOnlyClientsSendEventsDuringMove(t *testing.T) {
+	tier.Need(t, tier.CI)
 	b := newMoveBed(t, func(*moveBed) {})
 	r := startEventReceiver(b.world, "receiver")
 	r.bucket = "plain"

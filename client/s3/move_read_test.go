@@ -219,6 +219,7 @@ func (u *unmoved) probeListings() (probes []probe) {
 }
 
 func TestUnmovedNamesAreServedAsAfterTheMove(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, fixture := range []string{"one-drive", "four-drives", "two-pools"}[:tier.Pick(1, 3, 3)] {
 		t.Run(fixture, func(t *testing.T) { compareStages(t, newUnmoved(t, fixture)) })
 	}

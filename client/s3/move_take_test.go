@@ -341,6 +341,7 @@ func TestChangesSurviveKillsDuringMove(t *testing.T) {
 }
 
 func TestChangesRaceWithBackgroundCopy(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const rounds = 8
 	b := newMoveBed(t, duplicateStories(rounds))
 	seed := chance.Seed(t)

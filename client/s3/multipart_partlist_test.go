@@ -15,6 +15,7 @@ import (
 
 // TestPartListMemory: whatever its list of parts looks like, a request keeps less than 2 MiB of it.
 func TestPartListMemory(t *testing.T) {
+	tier.Need(t, tier.CI)
 	if tier.Raced {
 		t.Skip("it has one request at a time, and much XML")
 	}

@@ -124,6 +124,7 @@ func (w *world) sweepTables() (left int) {
 
 // TestReadParts: every object can be read part by part.
 func TestReadParts(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newWorld(t)
 	w.must(200, "PUT", "/parts", "")
 	var u unevenParts

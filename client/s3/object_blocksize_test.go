@@ -97,6 +97,7 @@ func newLargeBlockWorld(t *testing.T) *world {
 }
 
 func TestPartsWithLargeBlocks(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newLargeBlockWorld(t)
 	upload := func(bucket, content string) (blocks, sent, coded int64) {
 		path := "/" + bucket + "/object"

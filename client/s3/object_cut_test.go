@@ -9,10 +9,12 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // TestCutByContent: whichever way content arrives, it shares most blocks with content that differs by an insertion.
 func TestCutByContent(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const mib = 1 << 20
 	w := newWorld(t).overTLS()
 	if _, err := w.c.CreateBucket(t.Context(), "dumps", client.BucketChange{CutByContent: new(true)}); err != nil {

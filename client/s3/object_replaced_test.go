@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 )
 
@@ -14,6 +15,7 @@ import (
 // replaced by one without blocks. The GET must return that one, because nothing was sent yet. That is so even
 // if it has waited long enough to hold the first version.
 func TestReplacedBeforeItsFirstBlock(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newWorld(t)
 	w.must(http.StatusOK, http.MethodPut, "/replaced", "")
 	w.must(http.StatusOK, http.MethodPut, "/replaced/object", strings.Repeat("0123456789", 10_000))

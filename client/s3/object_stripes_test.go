@@ -9,12 +9,14 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // TestCodedWrites: each way to write through the gateway brings stripes.
 func TestCodedWrites(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const mib = 1 << 20
 	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(1))
 	w := &world{t: t, cluster: cluster, c: cluster.Client(), key: s3.OneKey{ID: "main", Secret: "mainsecret"}}

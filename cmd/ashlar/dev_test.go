@@ -16,6 +16,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // command runs this test's binary as the ashlar command (TestMain).
@@ -71,6 +73,7 @@ func startDev(t *testing.T, dir, until string, args ...string) (printed string, 
 // TestDevStopsAndResumes: dev starts, stops cleanly on a signal, and continues with its
 // data at the next start, without the node that was removed meanwhile.
 func TestDevStopsAndResumes(t *testing.T) {
+	tier.Need(t, tier.CI)
 	base, err := freeBase()
 	if err != nil {
 		t.Fatal(err)

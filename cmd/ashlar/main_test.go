@@ -36,11 +36,15 @@ func TestBlockScripts(t *testing.T) {
 // TestFleetScripts runs the scripts that add and remove servers. They have a cluster of
 // their own.
 func TestFleetScripts(t *testing.T) {
+	tier.Need(t, tier.CI)
 	runScripts(t, "fleet", embedded.Config{Blockservers: 4, Timing: dispatch.Timing{PingEvery: 100 * time.Millisecond, WriterWait: 50 * time.Millisecond}})
 }
 
 // TestTimeScripts runs the scripts that read every time in the output, which must not come from other scripts.
-func TestTimeScripts(t *testing.T) { runScripts(t, "time", embedded.Config{}) }
+func TestTimeScripts(t *testing.T) {
+	tier.Need(t, tier.CI)
+	runScripts(t, "time", embedded.Config{})
+}
 
 func runScripts(t *testing.T, dir string, cfg embedded.Config) {
 	t.Parallel()
@@ -66,10 +70,13 @@ func runScripts(t *testing.T, dir string, cfg embedded.Config) {
 			return nil
 		},
 		Condition: func(name string) (bool, error) {
-			if name != "long" {
-				return false, fmt.Errorf("there is no condition %q", name)
+			switch name {
+			case "ci":
+				return tier.Includes(tier.CI), nil
+			case "long":
+				return tier.Includes(tier.Full) && !tier.Raced, nil
 			}
-			return tier.Includes(tier.Full) && !tier.Raced, nil
+			return false, fmt.Errorf("there is no condition %q", name)
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"apply":    applyPlanned,

@@ -90,11 +90,12 @@ func waitFor(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	pattern, err := regexp.Compile("(?m)" + args[0])
 	ts.Check(err)
-	for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
+	// Each try starts a process, so the pauses grow with the wait.
+	for begun := time.Now(); ; time.Sleep(50*time.Millisecond + time.Since(begun)/4) {
 		if err := ts.Exec(args[1], args[2:]...); err == nil && pattern.MatchString(ts.ReadFile("stdout")) {
 			return
 		}
-		if time.Now().After(end) {
+		if time.Since(begun) > time.Minute {
 			ts.Fatalf("%q did not come about", args[0])
 		}
 	}

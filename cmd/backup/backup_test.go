@@ -19,6 +19,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/cmd/inventory"
 	"github.com/ashlar/ashlar/integration/servers"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
@@ -43,6 +44,7 @@ func openClient(t *testing.T, meta string) *client.Client {
 // TestWorstDay loses all metadata of a cluster that has backed it up, and restores the
 // metadata from the folders of the blockservers alone.
 func TestWorstDay(t *testing.T) {
+	tier.Need(t, tier.CI)
 	dir := t.TempDir()
 	const every = time.Second
 	meta := servers.StartMeta(t, metaserver.Config{

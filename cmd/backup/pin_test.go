@@ -200,6 +200,7 @@ func TestFullClusterFreesSpace(t *testing.T) {
 
 // TestBackupsSwitchedOff: garbage does not wait for a backup that nobody will make.
 func TestBackupsSwitchedOff(t *testing.T) {
+	tier.Need(t, tier.CI)
 	s := newSite(t)
 	s.must(s.put("file", 1))
 	s.backUp()

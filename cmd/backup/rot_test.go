@@ -109,6 +109,7 @@ func (s *site) wantDamage(want uint64) {
 // TestRotInABackupLosesNothing: two periods after any one block of the backups was damaged, the newest backup has all
 // that it had before. Nobody asks for a backup. The cluster is idle in some rounds, and gets writes in the others.
 func TestRotInABackupLosesNothing(t *testing.T) {
+	tier.Need(t, tier.CI)
 	s, random := newSite(t), chance.New(t)
 	s.period = 300 * time.Millisecond
 	s.putSmall("a", flushedObjects)
@@ -161,6 +162,7 @@ func TestARequestedBackupReadsBack(t *testing.T) {
 
 // TestLostBlocksOfBackupsAreNoDamage, while those of objects are. The first leader that makes backups replaces them.
 func TestLostBlocksOfBackupsAreNoDamage(t *testing.T) {
+	tier.Need(t, tier.CI)
 	s := newSite(t)
 	defer s.stop()
 	s.must(s.put("file", 1))

@@ -15,6 +15,7 @@ import (
 
 // TestNewNodeGetsABackup: nobody asks for these backups, and none is due by time.
 func TestNewNodeGetsABackup(t *testing.T) {
+	tier.Need(t, tier.CI)
 	s := newSite(t)
 	defer s.stop()
 	s.backUp()

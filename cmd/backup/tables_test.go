@@ -94,6 +94,7 @@ func (s *site) status() *pb.ClusterStatus {
 
 // TestTableFileIsStoredOnce: also after a restart. The backup that reuses it can be restored.
 func TestTableFileIsStoredOnce(t *testing.T) {
+	tier.Need(t, tier.CI)
 	s := newSite(t)
 	s.putSmall("a", flushedObjects)
 	objects := map[string]string{}
@@ -205,6 +206,7 @@ func TestDamagedTableIsNotStored(t *testing.T) {
 
 // TestBothFormatsInTheSlots: a cluster whose upgrade was just finalized.
 func TestBothFormatsInTheSlots(t *testing.T) {
+	tier.Need(t, tier.CI)
 	s := newSite(t)
 	defer s.stop()
 	s.restart(0)

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 const top = "../.."
@@ -184,6 +186,7 @@ func TestBudgetsJudgeSharesOfARun(t *testing.T) {
 }
 
 func TestEveryTestAndSeedRunsAndAFailureIsNamed(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const source = `package same
 
 import ("os"; "testing")

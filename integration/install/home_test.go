@@ -50,7 +50,7 @@ func newHome(t *testing.T, base int) *home {
 		"GOPROXY=file://" + goEnv[0] + "/cache/download," + goEnv[1],
 		"GOSUMDB=off",
 		"GOCACHE=" + goEnv[2],
-		"GOFLAGS=-modcacherw -trimpath",
+		"GOFLAGS=-modcacherw -trimpath -gcflags=all=-dwarf=false",
 		"GOTOOLCHAIN=local",
 		"CGO_ENABLED=" + os.Getenv("CGO_ENABLED"),
 		"ASHLAR_SERVER_BASE_PORT=" + strconv.Itoa(base),

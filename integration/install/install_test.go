@@ -97,7 +97,7 @@ func runStep(t *testing.T, x *terminal, s step) {
 	if status != 0 {
 		t.Fatalf("%s: exit %d\n%s", s.command, status, strings.Join(printed, "\n"))
 	}
-	if strings.HasPrefix(strings.TrimPrefix(s.command, "CGO_ENABLED=0 "), "go ") {
+	if strings.HasPrefix(s.command, "go ") || strings.HasPrefix(s.command, "make ") {
 		return // its output lists what it downloads
 	}
 	checkOutput(t, s, printed)

@@ -10,6 +10,7 @@ import (
 )
 
 func TestMixedBlockFormats(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for name, kind := range map[string]sim.Options{
 		"copies": {}, "encrypted copies": {Encrypted: true},
 		"stripes": {Checksums: true}, "encrypted stripes": {Checksums: true, Encrypted: true},

@@ -80,6 +80,7 @@ func TestSim(t *testing.T) {
 }
 
 func TestInventoriesOfNames(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Run("copies", func(t *testing.T) { runCampaign(t, sim.Options{Names: true}, tier.Pick(2, 30, coveredCampaign), nil) })
 	t.Run("stripes", func(t *testing.T) { runCampaign(t, sim.Options{Names: true, Stripes: true}, tier.Pick(1, 5, 100), nil) })
 	t.Run("born", func(t *testing.T) { runCampaign(t, sim.Options{Names: true, Born: true}, tier.Pick(1, 5, 100), nil) })

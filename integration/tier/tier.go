@@ -1,6 +1,7 @@
 // Package tier chooses how much the tests do. One variable decides, ASHLAR_TIER:
 //
-//	quick    the default: what `go test ./...` and .ci/run do
+//	quick    the default: what `go test ./...` does
+//	ci       also the tests that take seconds each: .ci/run
 //	full     also long scenarios, every fault and all S3 clients: .ci/full
 //	release  also the largest sizes: make release-check
 //
@@ -25,11 +26,12 @@ type Tier int
 // The tiers, from the least to the most.
 const (
 	Quick Tier = iota
+	CI
 	Full
 	Release
 )
 
-var names = []string{Quick: "quick", Full: "full", Release: "release"}
+var names = []string{Quick: "quick", CI: "ci", Full: "full", Release: "release"}
 
 // current panics on an unknown name, because a typo must not pass for a green full run.
 func current() Tier {
@@ -55,8 +57,10 @@ func Need(t testing.TB, least Tier) {
 	}
 }
 
-// Pick returns the size that belongs to this run's tier.
-func Pick[T any](quick, full, release T) T { return []T{quick, full, release}[current()] }
+// Pick returns the size that belongs to this run's tier. The tier CI has the quick tier's sizes.
+func Pick[T any](quick, full, release T) T {
+	return []T{Quick: quick, CI: quick, Full: full, Release: release}[current()]
+}
 
 // Sample is like Pick, for how many cases of one kind a test tries. The race detector is up to ten times slower, and
 // learns little from repetitions, so it gets the quick tier's sample in every tier.

@@ -300,6 +300,7 @@ func TestSlowNodeHoldsUpNoOtherInventory(t *testing.T) {
 // ended is repeated, so a range of hashes that one of them misses leaves a difference. Only a stray that has lost a
 // race may stay, until the next inventory.
 func TestPassesMissNothing(t *testing.T) {
+	tier.Need(t, tier.CI)
 	seeds := chance.New(t)
 	for round := range tier.Sample(2, 12, 400) {
 		random := rand.New(rand.NewPCG(seeds.Uint64(), 0))

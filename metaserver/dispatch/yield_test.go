@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/pacing/yield"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
@@ -19,6 +20,7 @@ import (
 
 // TestRepairOfALastCopyDoesNotYield: one block has copies on nodes 1 and 2, and node 3 is to get the next.
 func TestRepairOfALastCopyDoesNotYield(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, c := range []struct {
 		name     string
 		happen   func(*bed, *silence)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/health/metadamage"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
@@ -145,6 +146,7 @@ func TestAStalledDiskGivesLeadershipUp(t *testing.T) {
 }
 
 func TestALongWriteOnASlowDiskIsNoHang(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	const timeout = time.Second
 	g := newGroup(t, 3, func(cfg *Config) { cfg.HeartbeatTimeout = timeout })
@@ -168,6 +170,7 @@ func TestALongWriteOnASlowDiskIsNoHang(t *testing.T) {
 
 // The disk may begin to hang under the applier, while nothing writes to the log.
 func TestAStalledApplierGivesLeadershipUp(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	for _, when := range []string{"while it leads", "before its election"} {
 		t.Run(when, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -195,6 +196,7 @@ func TestMembersComeAndGo(t *testing.T) {
 // A change of the group that only the leader's log has is not done yet. A repeated request
 // must not be answered as if it were, because another leader may not have the change.
 func TestAChangeIsNoneUntilCommitted(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	g := newGroup(t, 3, func(cfg *Config) {
 		cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = 2*time.Second, 2*time.Second, 2*time.Second

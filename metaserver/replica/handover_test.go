@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver/internal/succession"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
@@ -22,6 +23,7 @@ func (d slowDisk) Write() error {
 // leadership over and says why. It does not get it back while the disks of the others are
 // no slower.
 func TestASlowLeaderHandsOver(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	g := newGroup(t, 3, nil)
 	slow := g.leader()
@@ -45,6 +47,7 @@ func TestASlowLeaderHandsOver(t *testing.T) {
 }
 
 func TestALeaderStaysWhenAllDisksBecomeSlow(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	g := newGroup(t, 3, func(cfg *Config) { cfg.Pace = time.Second })
 	l := g.leader()

@@ -148,6 +148,7 @@ func TestAMemberComesBackWithoutItsFolder(t *testing.T) {
 
 // A member has moved, and a new member gets its old address. Both stay in the group.
 func TestAMovedMemberIsNotReplaced(t *testing.T) {
+	tier.Need(t, tier.CI)
 	skipRaftsRace(t)
 	t.Parallel()
 	g := newGroup(t, 3, func(cfg *Config) { cfg.Pace = waitTimeout })

@@ -156,6 +156,7 @@ func TestALeaderThatHearsOnlyOneFollowerHandsOver(t *testing.T) {
 }
 
 func TestALeaderThatIsCutOffStaysBesideADeadFollower(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	g := newGroupWithPorts(t, nil)
 	first := g.leader()
@@ -208,6 +209,7 @@ func TestAFollowerThatLosesLargePacketsIsNamed(t *testing.T) {
 }
 
 func TestALeaderStaysIfNobodyIsBetter(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	for name, blocked := range map[string][][2]string{
 		"one follower cannot call":      {{"m1", "m0"}, {"m1", "m0 client"}, {"m1", "m2"}},
@@ -242,6 +244,7 @@ func TestOneBrokenLinkMovesTheLeadToTheThirdMember(t *testing.T) {
 
 // Its Raft port works, so its log is as good as any.
 func TestAMemberThatIsCutOffDoesNotTakeTheLead(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	g := newGroupWithPorts(t, nil)
 	cut := g.members[1]
@@ -268,6 +271,7 @@ func TestAMemberThatIsCutOffDoesNotTakeTheLead(t *testing.T) {
 }
 
 func TestMembersThatAreCutOffStillElect(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	g := newGroupWithPorts(t, electsByItself)
 	for _, from := range g.members {
@@ -305,6 +309,7 @@ func TestTheLeaderKnowsOfALinkBetweenItsFollowers(t *testing.T) {
 }
 
 func TestLinksAreCheckedSeldomWhileNothingHappens(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	g := newGroupWithPorts(t, nil)
 	m := g.members[1]

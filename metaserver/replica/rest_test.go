@@ -4,12 +4,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // TestRestingMemberMeasuresBeforeAProposal: the disk fills up between two of its rare checks.
 func TestRestingMemberMeasuresBeforeAProposal(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	var d disks
 	configure := d.configure(t)

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -337,6 +338,7 @@ func newGroupOnDisk(t *testing.T, name, size string) (*group, *member) {
 
 // TestFullDisk fills a small disk with objects, as users do, and deletes them again.
 func TestFullDisk(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	g, m := newGroupOnDisk(t, "m1", "64M")
 	noise := make([]byte, 1<<20)

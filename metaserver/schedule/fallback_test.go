@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -228,6 +229,7 @@ func TestLostShardsDoNotWaitForTheirTargets(t *testing.T) {
 
 // Each machine has more disks than a plan tries, and numbers them in a row.
 func TestLostShardFindsAZoneBeyondALargeOne(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const machines, disks = 3, 24
 	b := &stripeBed{bed: newBed(t, machines*disks, func(s *record.Settings) { s.FeatureLevel = 7 })}
 	b.changeSettings(func(s *record.Settings) { s.CodeAfterMs = codeAfterMs })

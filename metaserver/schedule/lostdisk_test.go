@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -62,6 +63,7 @@ func (b *bed) restartWithDisks(node uint32, starts ...[]uint64) {
 }
 
 func TestLostDiskWithPieces(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for name, c := range map[string]struct {
 		acks        uint64
 		storedAgain bool

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -290,6 +291,7 @@ func TestRemovedNodesAreCleaned(t *testing.T) {
 }
 
 func TestChangedSettingsAreCarriedThrough(t *testing.T) {
+	tier.Need(t, tier.CI)
 	b := newBed(t, 4)
 	for i := range 600 {
 		b.commitBlock(fmt.Sprint("a", i), 1, 2, 3)

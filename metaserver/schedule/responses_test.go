@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -129,6 +130,7 @@ func TestSettleBatchesAreBounded(t *testing.T) {
 // TestSettledClaimsFitInACommand: the claims from one batch of answers may be about more
 // blocks than one command can name. Then they are split over several commands.
 func TestSettledClaimsFitInACommand(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const n = 2*protocol.MaxBlocksPerPage + 1
 	b := newBed(t, 3)
 	var orders []*pb.Order

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -622,6 +623,7 @@ func TestDrainSaysThatStripesNeedMoreNodes(t *testing.T) {
 }
 
 func TestLowerWeightEndsTheWaitOfADrainForAFullNode(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for name, wait := range map[string]int64{"copies": 0, "pieces": 2 * codeAfterMs} {
 		t.Run(name, func(t *testing.T) {
 			const nodes, drained, filled = 10, 1, 2

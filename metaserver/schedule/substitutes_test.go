@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -12,6 +13,7 @@ import (
 )
 
 func TestDrainDoesNotWaitForAFullNode(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for name, wait := range map[string]int64{"copies": 0, "pieces": 2 * codeAfterMs} {
 		t.Run(name, func(t *testing.T) {
 			b := newStripeBedAt(t, 5, 10)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -44,6 +45,7 @@ func (b *bed) firstOrders(chance uint64) (blocks []protocol.Hash) {
 
 // TestFourthCopiesDoNotStarveMoves: each small put into a coded bucket asks for such a copy. Third copies do go first.
 func TestFourthCopiesDoNotStarveMoves(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for cause, begin := range map[string]func(*bed){
 		"a drain":      func(b *bed) { b.changeLayout(pb.NodeChange_DRAIN, 2) },
 		"an away node": func(b *bed) { b.setAway(2) },

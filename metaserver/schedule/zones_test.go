@@ -210,6 +210,7 @@ func (w *zoneWorld) healNodes() {
 // TestMovesKeepWhatDataSurvives checks each log entry while nodes are added, drain, fill up, fail and return.
 // In the end, all data must be in place.
 func TestMovesKeepWhatDataSurvives(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for seed := range tier.Pick[uint64](2, 8, 100) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			w := newZoneWorld(t, seed, 3+uint32(seed%2), 6+int(seed%3))

@@ -178,6 +178,7 @@ func TestFloodOfABusyKey(t *testing.T) {
 
 // TestSummariesAreBounded: many small bursts evict each other, and neither a flood nor an operator's change.
 func TestSummariesAreBounded(t *testing.T) {
+	tier.Need(t, tier.CI)
 	c := newAuditedCluster(t, 8, 10)
 	c.send("", commitCommand(inlineRequest("a", 1)))
 	first := c.overwrite(stolenKey, "a", 50)
@@ -203,6 +204,7 @@ func TestSummariesAreBounded(t *testing.T) {
 
 // TestChangesOfOneKeyEvictOnlyEachOther: the key's own deletes, and the small bursts of another key, all stay.
 func TestChangesOfOneKeyEvictOnlyEachOther(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const nights = 100
 	c := newAuditedCluster(t, 8, 10)
 	c.send("", commitCommand(inlineRequest("a", 1)), createBucketCommand("own", nil))

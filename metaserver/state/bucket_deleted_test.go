@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -485,6 +486,7 @@ type lifeMoment struct {
 // TestLivesOfAName deletes, creates and restores buckets of one name at random. No bucket sees the trash of another.
 // A restore gives the moment's versions, or says that some are missing. At the end, nothing is left of any bucket.
 func TestLivesOfAName(t *testing.T) {
+	tier.Need(t, tier.CI)
 	events := map[string]int{}
 	rapid.Check(t, func(rt *rapid.T) {
 		draw := newDraw(rt)

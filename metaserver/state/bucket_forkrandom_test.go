@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -40,6 +41,7 @@ func (g *generator) anyForkCommand() *record.Command {
 // command in an entry of its own, and must give the same responses. A fork of the present that ends as complete has what its
 // source had at its beginning.
 func TestRandomForks(t *testing.T) {
+	tier.Need(t, tier.CI)
 	draw, compared := rand.New(rand.NewPCG(chance.Seed(t), 0)).IntN, 0
 	for round := 0; round < runLength(400) || compared == 0 && round < 100; round++ {
 		level := []uint32{4, state.FeatureLevel}[round%2]

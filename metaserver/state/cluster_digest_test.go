@@ -45,6 +45,7 @@ func init() { chance.SeedRapid() }
 // after every entry, and the same rows at the end. A check of the invariants reads every
 // row, so the checks get rarer as the table grows. TestTwin checks after each entry.
 func TestDigest(t *testing.T) {
+	tier.Need(t, tier.CI)
 	commits := runLength(100_000)
 	disk, err := table.OpenPebble(table.PebbleConfig{Dir: filepath.Join(t.TempDir(), "table"), Create: true})
 	if err != nil {

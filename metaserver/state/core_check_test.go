@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/metaserver/table"
@@ -140,6 +141,7 @@ func checkSees(t *testing.T, newMachine func(*testing.T) *machine, cases []damag
 
 // TestCheckSees damages a state that has every kind of row.
 func TestCheckSees(t *testing.T) {
+	tier.Need(t, tier.CI)
 	checkSees(t, machineWithAllRows, []damage{
 		{"counters", "a counter off by one", func(d damaged) { d.changeCluster(func(c *record.Cluster) { c.Counters.Objects++ }) }},
 		{"references", "a reference too many", func(d damaged) { d.changeBlock(func(b *record.Block) { b.Refs++ }) }},

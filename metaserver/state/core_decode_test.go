@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -202,6 +203,7 @@ func fillField(m protoreflect.Message, f protoreflect.FieldDescriptor, depth int
 // from a request into the log, and its replicas ignore them. This build must do the same at that level,
 // whatever these fields hold. The test finds fields that are added later by itself.
 func TestLevelsIgnoreLaterFields(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Run("level 1", func(t *testing.T) { testIgnoresLaterFields(t, 1, allSamples()) })
 	t.Run("level 2", func(t *testing.T) { testIgnoresLaterFields(t, 2, samplesAt(2, sampleLevel2())) })
 	t.Run("level 1 under a leader that knows level 2", func(t *testing.T) { testIgnoresLaterFields(t, 2, samplesAt(1, sampleLevel2())) })

@@ -5,6 +5,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -86,6 +87,7 @@ func TestMaxUploadsPerSession(t *testing.T) {
 }
 
 func TestMaxPagesPerUpload(t *testing.T) {
+	tier.Need(t, tier.CI)
 	m := newMachine(t)
 	m.unchecked = true
 	m.bootstrap(3)

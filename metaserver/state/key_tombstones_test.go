@@ -4,12 +4,14 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 )
 
 func TestTombstonesGoUnlessSomethingMayHaveTheirIDs(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const kept, made = 10_000, 14_000
 	create := func(id, user string) *record.Command {
 		return &record.Command{Body: &record.Command_PutKey{PutKey: &record.PutKey{Id: id, UserId: user, Grants: grantsPB("read:docs"), Sealed: []byte("sealed")}}}

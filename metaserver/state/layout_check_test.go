@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/metaserver/table"
@@ -87,6 +88,7 @@ func (d damaged) changeRunningSweep(f func(*record.Sweep)) {
 
 // TestCheckSeesPlacement is TestCheckSees for nodes, layouts and sweeps.
 func TestCheckSeesPlacement(t *testing.T) {
+	tier.Need(t, tier.CI)
 	unmark := func(d damaged) {
 		d.changeCluster(func(c *record.Cluster) { c.Counters.MovingBlocks--; c.Counters.MovingStoredBytes -= 60 })
 		d.changeMarkedBlock(func(b *record.Block) { b.Moving = 0 })

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -28,6 +29,7 @@ func (b *stripeBed) putOn(bucket string, block *pb.Blocks, nodes []uint32) {
 
 // Each case changes the R of a block with three copies, and never leaves a surplus.
 func TestNewTargetsMarkAStrayCopy(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, c := range []struct {
 		name string
 		// to is the R at the end, and oldest the lowest feature level that has the commands.

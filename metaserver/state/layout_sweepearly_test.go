@@ -76,6 +76,7 @@ func isEarly(s *record.Sweep) bool { return len(s.EarlyPartitions) > 0 }
 
 // TestSweepBeginsWithChangedPartitions: all blocks that have to move are marked before most records were read.
 func TestSweepBeginsWithChangedPartitions(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for name, change := range map[string]func(sweptCluster){
 		"away":  func(c sweptCluster) { c.sendAway(7) },
 		"drain": func(c sweptCluster) { c.changeLayout(&pb.NodeChange{Node: 7, Kind: pb.NodeChange_DRAIN}) },

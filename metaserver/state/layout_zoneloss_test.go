@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -67,6 +68,7 @@ func (b *zoneBed) setZone(node uint32, zone string, accept bool) (*record.Result
 }
 
 func TestZoneChangeKeepsZoneSurvival(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, c := range []struct {
 		before, after string
 		coded         bool

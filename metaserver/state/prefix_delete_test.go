@@ -153,6 +153,7 @@ func TestPrefixJobsLimits(t *testing.T) {
 // audit is within its limit of bytes, even if hundreds of short rows have to go. The
 // newest rows stay.
 func TestAuditBytes(t *testing.T) {
+	tier.Need(t, tier.CI)
 	b := newBulk(t, 1)
 	for range 40 {
 		var commits []*record.Command

@@ -128,6 +128,7 @@ func TestConversionReachesEveryObject(t *testing.T) {
 
 // Each change comes after each number of steps. The invariants count the references after every entry.
 func TestChangeDuringConversion(t *testing.T) {
+	tier.Need(t, tier.CI)
 	first, second, trashed := madeUpBlocks("first", 2), madeUpBlocks("second", 2), madeUpBlocks("trashed", 2)
 	for steps := range 6 {
 		for _, change := range []string{"delete", "undelete", "copies"} {
@@ -226,6 +227,7 @@ func TestHalfConvertedObjectBecomesUniform(t *testing.T) {
 }
 
 func TestConversionDoesNotWeakenLockedVersion(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const fourTwo, eightOne = 4<<8 | 2, 8<<8 | 1
 	for _, c := range []struct {
 		from, to uint32

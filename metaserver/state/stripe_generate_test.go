@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -25,6 +26,7 @@ type stripeGenerator struct {
 // TestRandomStripes applies random commands to clusters with codes. Every invariant must hold after each, and no command
 // of the leader may weaken a block that objects use.
 func TestRandomStripes(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const steps, mostRuns = 300, 25
 	draw := rand.New(rand.NewPCG(chance.Seed(t), 0)).IntN
 	effects := map[string]int{}

@@ -50,6 +50,7 @@ type owner struct {
 // uploads, holds, prefix jobs and stripes. Every invariant must hold after each. A step changes only what objects ask
 // for, and weakens no locked version. While no conversion runs, no other object is left to convert.
 func TestRandomConversions(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const steps, mostRuns = 400, 120
 	rng, events := rand.New(rand.NewPCG(chance.Seed(t), 0)), map[string]int{}
 	runs, needsAllEvents := runLength(300), tier.Sample(false, true, true)

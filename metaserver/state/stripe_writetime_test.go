@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -292,6 +293,7 @@ func TestBornStripeOfADeletedObjectIsDissolved(t *testing.T) {
 }
 
 func TestFullPageOfStripesFitsAnEntry(t *testing.T) {
+	tier.Need(t, tier.CI)
 	b := newWriteTimeBed(t, 60, 2<<8|protocol.MaxParityBlocks)
 	b.stop(60)
 	b.stop(60)

@@ -25,6 +25,7 @@ type returning struct {
 // many, or more. One of the nodes is being drained, and the work for the blocks is due or
 // postponed. The full tier tries more numbers of copies.
 func TestPageThatComesBack(t *testing.T) {
+	tier.Need(t, tier.CI)
 	copies := []uint32{8}
 	if tier.Includes(tier.Full) {
 		copies = []uint32{2, 3, 5, 8}

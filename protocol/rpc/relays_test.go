@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/internal/network/relay"
@@ -123,6 +124,7 @@ func (c *lossyConn) Write(p []byte) (int, error) {
 }
 
 func TestCallsAreRelayedWhileTheDirectPathFails(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	for name, fault := range map[string]struct {
 		hasTLS  bool
@@ -190,6 +192,7 @@ func TestASlowProbeIsNotRepeated(t *testing.T) {
 }
 
 func TestThePathStaysIfNoneWorks(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	b := newRelayBed(t, true)
 	c, via := b.newClient(t), b.listFollowers("")[0]

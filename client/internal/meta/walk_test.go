@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -141,6 +142,7 @@ func TestSilentLeaderSpeaksAgain(t *testing.T) {
 
 // TestCancelIsNotSilence: a canceled attempt says nothing about the server.
 func TestCancelIsNotSilence(t *testing.T) {
+	tier.Need(t, tier.CI)
 	synctest.Test(t, func(t *testing.T) {
 		s, g := newServers(t, time.Hour)
 		ctx, cancel := context.WithCancel(t.Context())

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol/access"
 )
 
@@ -248,6 +249,7 @@ func modelAllows(d document, request string) bool {
 }
 
 func TestRandomPoliciesKeepTheirDecisions(t *testing.T) {
+	tier.Need(t, tier.CI)
 	seed := chance.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	some := func(choices string) string {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -45,6 +46,7 @@ func (r *hugeReplica) Scan(_, _ []byte, fn func(key, value []byte) bool) error {
 
 // TestCheckEndsWithItsClientOrReplica: no timeout of the port ends a check, but these do, and then it releases its view.
 func TestCheckEndsWithItsClientOrReplica(t *testing.T) {
+	tier.Need(t, tier.CI)
 	replica := &hugeReplica{}
 	port := httptest.NewUnstartedServer(admin.New(admin.Config{
 		Replica: replica, Cluster: func() protocol.ID { return protocol.ID{} }, Gatherer: prometheus.NewRegistry(), Timeout: time.Nanosecond,

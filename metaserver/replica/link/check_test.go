@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/health/advice"
 )
 
@@ -47,6 +48,7 @@ func TestAMemberPassesByItsEcho(t *testing.T) {
 }
 
 func TestAHandshakeThatStallsFailsTheCheck(t *testing.T) {
+	tier.Need(t, tier.CI)
 	slow, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

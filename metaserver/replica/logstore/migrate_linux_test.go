@@ -39,6 +39,7 @@ func TestMigrationSurvivesAPowerCut(t *testing.T) {
 }
 
 func TestAFullDiskPostponesTheMigration(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, step := range []string{"the folder is empty", "entries are copied", "the database is created"} {
 		t.Run(step, func(t *testing.T) {
 			dir := t.TempDir()

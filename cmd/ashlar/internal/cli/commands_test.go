@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // readListing returns the headings of a help text, and the commands below them.
@@ -101,6 +103,7 @@ func TestGatewayReadsItsSettings(t *testing.T) {
 }
 
 func TestHelpShowsLittleFirst(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const mostFlags = 16
 	flagLine := regexp.MustCompile(`(?m)^ +(?:-\w, )?--([a-z0-9-]+) `)
 	for _, c := range flattenCommands(testRoot())[1:] {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // runCommand runs one command line, without a cluster, and returns what it printed.
@@ -101,6 +102,7 @@ func TestWrongCommandLines(t *testing.T) {
 // TestHelpOfEveryCommand: a command that only groups others prints its help and exits
 // with 0, like --help. No help text contains an escape sequence.
 func TestHelpOfEveryCommand(t *testing.T) {
+	tier.Need(t, tier.CI)
 	var visit func(c *cobra.Command)
 	visit = func(c *cobra.Command) {
 		words := strings.Fields(c.CommandPath())[1:]

@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/client/embedded"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/client/s3/s3test"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/trusttest"
@@ -158,6 +159,7 @@ func TestS3TLS(t *testing.T) {
 
 // TestS3WaitsForCluster: a gateway that starts before its cluster says so, is alive but not ready, and serves later.
 func TestS3WaitsForCluster(t *testing.T) {
+	tier.Need(t, tier.CI)
 	c := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
 	endpoints, address := strings.Join(c.Endpoints(), ","), freeAddress(t)
 	if err := c.KillMetaserver(0); err != nil {

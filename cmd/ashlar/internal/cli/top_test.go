@@ -11,10 +11,12 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 )
 
 func TestTopAndTrace(t *testing.T) {
+	tier.Need(t, tier.CI)
 	c := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
 	g, err := s3.New(s3.Config{Client: c.Client(), Keys: s3.OneKey{ID: "unused", Secret: "unused"}})
 	if err != nil {

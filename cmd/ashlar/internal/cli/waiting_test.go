@@ -35,6 +35,7 @@ func (w *watched) Write(p []byte) (int, error) {
 // TestCommandsSayWhatTheyWaitFor: a command that waits because there is no leader says
 // so.
 func TestCommandsSayWhatTheyWaitFor(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	c := ashlartest.Start(t, ashlartest.WithBlockservers(1))
 	for i := range 2 {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -50,6 +51,7 @@ func TestForkHasTheRightsOfItsKey(t *testing.T) {
 
 // TestUnfinishedFork: the job waits, because the name asks for more copies and none are made.
 func TestUnfinishedFork(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	s := openSite(t, "docs", client.BucketChange{Redundancy: new(1)})
 	_, err := s.Client.SetBucket(t.Context(), "slow", client.BucketChange{Redundancy: new(3)})

@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 var withHistory = client.BucketChange{TrashKeep: new(time.Hour)}
@@ -42,6 +43,7 @@ func TestBuckets(t *testing.T) {
 
 // TestOddNames takes each name through its life by the addresses that the pages have.
 func TestOddNames(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	s := openSite(t, "docs", withHistory)
 	for i, name := range []string{

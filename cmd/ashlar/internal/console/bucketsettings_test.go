@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
 )
 
@@ -27,6 +28,7 @@ type settingsSite struct {
 }
 
 func TestSettings(t *testing.T) {
+	tier.Need(t, tier.CI)
 	c := consoletest.Start(t)
 	op := c.SignInOperator()
 	for _, part := range []struct {

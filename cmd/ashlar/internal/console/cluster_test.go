@@ -32,6 +32,7 @@ func stampOf(t testing.TB, plan *consoletest.Page) string {
 }
 
 func TestClusterPages(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	c := consoletest.Start(t, ashlartest.WithBlockservers(4), func(cfg *embedded.Config) {
 		const short = 100 * time.Millisecond

@@ -76,6 +76,7 @@ func TestCodedObject(t *testing.T) {
 }
 
 func TestExplain(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	c := consoletest.Start(t)
 	operator := c.SignInOperator()

@@ -9,6 +9,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -16,6 +17,7 @@ import (
 )
 
 func TestTopAndErrors(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	c := consoletest.Start(t)
 	_, err := c.Client.Put(t.Context(), "docs", "a", strings.NewReader("content"))

@@ -77,6 +77,7 @@ func TestOverviewWithoutAQuorum(t *testing.T) {
 }
 
 func TestOverviewShowsTheServersDiagnosis(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	c := consoletest.Start(t)
 	cfg, key := c.Config, c.CreateKey("admin")
@@ -95,12 +96,14 @@ func TestOverviewShowsTheServersDiagnosis(t *testing.T) {
 }
 
 func TestHeadlineSaysIfOneDiskHasTheOnlyCopy(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	c := consoletest.Start(t, ashlartest.WithBlockservers(1))
 	c.SignInOperator().Await("/", "; losing one disk would lose data")
 }
 
 func TestHeadlineNeedsADiagnosisThatHasReachedTheLeader(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	c := consoletest.Start(t)
 	cfg, key := c.Config, c.CreateKey("admin")

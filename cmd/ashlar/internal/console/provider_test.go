@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/integration/oidctest"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
@@ -236,6 +237,7 @@ func TestSignInsEnd(t *testing.T) {
 }
 
 func TestOwnKeys(t *testing.T) {
+	tier.Need(t, tier.CI)
 	c := startCompany(t)
 	c.provider.Mirror("board", "read:private")
 	b, other := c.signIn("one", "staff", "board", "ops"), c.signIn("two", "staff")

@@ -10,11 +10,13 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 func TestTransfersObeyRateLimits(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	const size = 64 << 10
 	c, content := consoletest.Start(t), strings.Repeat("x", size)

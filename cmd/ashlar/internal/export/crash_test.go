@@ -37,6 +37,7 @@ func inBothScopes(t *testing.T, test func(*world)) {
 }
 
 func TestFailureAtEveryOperation(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	inBothScopes(t, func(w *world) {
 		for _, name := range []string{"plain/same", "plain/changed", "plain/file", "plain/dir/gone", "versioned/a", "versioned/b"} {

@@ -5,9 +5,11 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 func TestUnavailableFileComesBack(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	inBothScopes(t, func(w *world) {
 		w.cfg.VerifyPercent = nil

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/embedded"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/backup/exportaccess"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -20,6 +21,7 @@ import (
 )
 
 func TestPoliciesDoNotStopAnOperator(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	ca, dir := trusttest.New(t), t.TempDir()
 	check(os.Mkdir(filepath.Join(dir, "meta-1"), 0o700))

@@ -4,9 +4,12 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 func TestMovedContentIsNotSent(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	inBothScopes(t, func(w *world) {
 		contents := map[string]string{"a": "same", "b": "same", "c": strings.Repeat("large", 2000)}

@@ -79,6 +79,7 @@ func TestFullVerificationReadsTheFilesOfAnInterruptedRun(t *testing.T) {
 }
 
 func TestFullVerificationKeepsAnInterruptedRunsCopyOfLostContent(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	for name, isUnreadableAtFirst := range map[string]bool{"readable": false, "unreadable at first": true} {
 		t.Run(name, func(t *testing.T) {
@@ -104,6 +105,7 @@ func TestFullVerificationKeepsAnInterruptedRunsCopyOfLostContent(t *testing.T) {
 }
 
 func TestDamageToEachFile(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	inBothScopes(t, func(w *world) {
 		w.cfg.VerifyPercent, w.cfg.tuning.pageSize = nil, tinyPages
@@ -137,6 +139,7 @@ func TestDamageToEachFile(t *testing.T) {
 }
 
 func TestRotInAFileThatOnlyAnOldRunHas(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	inBothScopes(t, func(w *world) {
 		w.cfg.VerifyPercent = nil
@@ -182,6 +185,7 @@ func TestSharesCoverAllFiles(t *testing.T) {
 }
 
 func TestListingOmitsFiles(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	for _, unlisted := range []string{"plain/", versionsFolder} {
 		w := newWorld(t)

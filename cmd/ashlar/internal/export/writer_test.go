@@ -54,6 +54,7 @@ func (w *world) putRange(first, end, step int, content string) {
 }
 
 func TestOnlyChangedContentIsSent(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	w := newWorld(t)
 	w.putMany(200, 1, "old")

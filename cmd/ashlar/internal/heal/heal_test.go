@@ -83,6 +83,7 @@ func TestFilesMendEveryKindOfObject(t *testing.T) {
 }
 
 func TestAChangedFileMendsOnlyWhatItHas(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	b, folder := newBed(t, 3), t.TempDir()
 	content := b.newContent(3 * blockSize)
@@ -150,6 +151,7 @@ func TestAFileWithAPendingDeleteIsStoredAgain(t *testing.T) {
 }
 
 func TestMissingCopiesAreNoSuccess(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	b, folder := newBed(t, 3), t.TempDir()
 	content := b.newContent(blockSize)
@@ -170,6 +172,7 @@ func TestMissingCopiesAreNoSuccess(t *testing.T) {
 }
 
 func TestASilentNodeIsNoReasonToDelete(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	b := newBed(t, 1)
 	b.put("docs", "x", b.newContent(blockSize))

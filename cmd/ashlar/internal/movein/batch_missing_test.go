@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 )
 
@@ -37,6 +38,7 @@ func unmount(t *testing.T, path string) (mount func()) {
 }
 
 func TestCursorDoesNotPassAnUnmountedFolder(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, c := range []struct{ cursor, folder string }{{"files/a", "files"}, {"files/a", "files/dir"}, {"files/dir/b", "files/dir"}} {
 		b := newBed(t, newFSDrive(t, "files/a", "files/dir/b", "files/dir/c", "files/z", "more/a"))
 		b.copyUntil(c.cursor)

@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/minio/miniofolder/miniotest"
 	"github.com/ashlar/ashlar/internal/minio/moving"
@@ -202,6 +203,7 @@ func TestMoveOfAnEarlierReleaseGoesOn(t *testing.T) {
 }
 
 func TestFailedNameHoldsOnlyItsBucket(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, isRepaired := range []bool{true, false} {
 		b := newBed(t)
 		intact := map[string]string{}
@@ -267,6 +269,7 @@ func TestLostDriveIsNoRunOfMinIO(t *testing.T) {
 }
 
 func TestRunOfMinIOIsNoticed(t *testing.T) {
+	tier.Need(t, tier.CI)
 	b := newBed(t, newFSDrive(t, "files/a", "files/b"))
 	b.copyUntil("files/a")
 	b.runMinIO()

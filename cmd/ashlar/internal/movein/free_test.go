@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client/ashlartest"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // The metadata still counts the copies of a dead node, so no block is listed as under-replicated.
 func TestFreeRefusesWhileANodeIsDown(t *testing.T) {
+	tier.Need(t, tier.CI)
 	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(1))
 	f := Free{Client: cluster.Client()}
 	_, err := f.Client.Put(t.Context(), "bucket", "name", strings.NewReader(strings.Repeat("content ", 10_000)))

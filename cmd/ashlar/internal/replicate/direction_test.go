@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -15,6 +16,7 @@ import (
 
 // TestAccidents: the first site is s.target, so that the way back reads the second one with the key of the manual.
 func TestAccidents(t *testing.T) {
+	tier.Need(t, tier.CI)
 	s := startSites(t)
 	key := s.withKey(&pb.KeyCreateRequest{Grants: grants(access.Replicate)})
 	for _, test := range []struct {

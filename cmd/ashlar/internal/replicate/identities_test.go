@@ -7,6 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -16,6 +17,7 @@ import (
 
 // TestIdentities has new sites for each case, because identities belong to the whole source.
 func TestIdentities(t *testing.T) {
+	tier.Need(t, tier.CI)
 	startSites(t).with("there and back", client.BucketChange{}, testIdentitiesThereAndBack)
 	startSites(t).with("same name", client.BucketChange{}, testGroupWithTheSameName)
 	startSites(t).with("operators", client.BucketChange{}, testOperatorsStay)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -15,6 +16,7 @@ import (
 
 // TestNoKeyComesBack has new sites for each case, because keys belong to the whole source.
 func TestNoKeyComesBack(t *testing.T) {
+	tier.Need(t, tier.CI)
 	startSites(t).with("late changes", client.BucketChange{}, testLateKeyChanges)
 	startSites(t).with("restored", client.BucketChange{}, testKeysOfRestoredSource)
 	startSites(t).with("other source", client.BucketChange{}, testKeysOfOtherSource)

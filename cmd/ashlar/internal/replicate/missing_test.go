@@ -10,6 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/backup/carry"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -17,6 +18,7 @@ import (
 )
 
 func TestWhatHasNotArrived(t *testing.T) {
+	tier.Need(t, tier.CI)
 	s, plain := startSites(t), client.BucketChange{}
 	s.with("new bucket", client.BucketChange{Owner: new("finance")}, testNewBucketArrives)
 	s.with("never arrived", plain, testMissingBucketIsNamed)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/backup/carry"
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
@@ -25,6 +26,7 @@ import (
 )
 
 func TestNothingIsLeftOutInSilence(t *testing.T) {
+	tier.Need(t, tier.CI)
 	s := startSites(t)
 	plain, versioned := client.BucketChange{}, client.BucketChange{Versioning: client.VersioningEnabled}
 	locked := client.BucketChange{Versioning: client.VersioningEnabled, ObjectLock: true}

@@ -16,11 +16,13 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // TestFileThatChanges: the stored object is the file as it was at one moment, or there is
 // none.
 func TestFileThatChanges(t *testing.T) {
+	tier.Need(t, tier.CI)
 	c := ashlartest.Start(t).Client()
 	path := filepath.Join(t.TempDir(), "file")
 	old := bytes.Repeat([]byte("old "), 500_000)
@@ -91,6 +93,7 @@ func TestFileThatChanges(t *testing.T) {
 // TestDeletedFilesAreNoFailures: files and folders that are deleted after they were listed are named, and the copy
 // succeeds. If the whole folder is gone, it fails.
 func TestDeletedFilesAreNoFailures(t *testing.T) {
+	tier.Need(t, tier.CI)
 	c := ashlartest.Start(t).Client()
 	for _, all := range []bool{false, true} {
 		dir := filepath.Join(t.TempDir(), "root")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -56,6 +57,7 @@ func (onError) Enabled(_ context.Context, level slog.Level) bool { return level 
 func (h onError) Handle(context.Context, slog.Record) error { h.call(); return nil }
 
 func TestAHungDiskIsNotAnEmptyOne(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	cfg := configWithDisks(t, 1)
 	first, err := Open(cfg)
@@ -79,6 +81,7 @@ func TestAHungDiskIsNotAnEmptyOne(t *testing.T) {
 }
 
 func TestTheRecordIsSavedBesideAHungDisk(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	m, err := Open(configWithDisks(t, 2))
 	require(t, err)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/health/verdict"
 )
 
@@ -134,6 +135,7 @@ func hideInLogs(hide func(*verdict.Metaserver)) func(*verdict.Facts) {
 }
 
 func TestAnUnknownFactPermitsNoMoreThanAKnownOne(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	hiding := map[string]func(*verdict.Facts){
 		"cost":     func(f *verdict.Facts) { f.Cost = nil },
