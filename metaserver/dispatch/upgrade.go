@@ -140,7 +140,8 @@ func (d *Dispatcher) PlanUpgrade(ctx context.Context, to pb.Upgrade_State) (*rec
 		return nil, protocol.Errorf(protocol.InvalidArgument, "an upgrade can be set to PENDING, HELD or FINALIZING, not to %s", to)
 	case isFinal && to == pb.Upgrade_HELD:
 		return nil, protocol.Errorf(protocol.PreconditionFailed,
-			"there is no upgrade to hold: the servers can no longer go back to an earlier release; hold the next upgrade after you have installed it")
+			"there is no upgrade to hold: the servers can no longer go back to a release before %s, and going back to that release or a later one needs no hold",
+			release.Previous(state.FeatureLevel))
 	case isFinal, to == v.State():
 		return nil, nil
 	case to == pb.Upgrade_FINALIZING:

@@ -8,10 +8,10 @@ import (
 )
 
 // Number is the version that this source has, or will have when it is tagged. deploy/package/build reads this line.
-const Number = "0.8.0"
+const Number = "0.9.0"
 
-// Previous returns the oldest release that servers can go back to until the upgrade is finalized, if their folders have
-// this feature level. Release 0.N introduced level N, and no server can go back to a release before 0.5.
+// Previous returns the oldest release that servers can go back to if their folders have this feature level. Release 0.N
+// introduced level N, and no server can go back to a release before 0.5. Release 0.9 has no level of its own.
 func Previous(level uint32) string {
 	return fmt.Sprintf("0.%d", max(level, 5))
 }

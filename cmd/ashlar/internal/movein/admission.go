@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
+	"github.com/ashlar/ashlar/internal/cluster/release"
 	"github.com/ashlar/ashlar/internal/text"
 )
 
@@ -131,7 +132,8 @@ func (r *run) offerFree() movestatus.Step {
 		facts += "; first save the items that cannot be copied"
 	}
 	if r.needsFinalization {
-		facts += "; it also FINALIZES THE UPGRADE, even a held one, so this store cannot go back to an earlier release of Ashlar"
+		facts += "; it also FINALIZES THE UPGRADE, even a held one, so this store cannot go back to a release of Ashlar before " +
+			release.Previous(release.FeatureLevel)
 	}
 	return movestatus.Step{Text: facts, Choice: r.freeChoice()}
 }

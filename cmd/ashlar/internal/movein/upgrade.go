@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/cluster/release"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -23,7 +24,7 @@ func (r *run) finalizeUpgrade(ctx context.Context) error {
 		return fmt.Errorf("%w: %s", errUnsafeToFree, protocol.AsError(err).Detail)
 	}
 	if err == nil {
-		r.log.Warn("finalizing the upgrade, so that originals can be freed; the store cannot go back to an earlier release")
+		r.log.Warn("finalizing the upgrade, so that originals can be freed; the store cannot go back to a release before " + release.Previous(release.FeatureLevel))
 	}
 	return err
 }

@@ -32,7 +32,9 @@ func clusterUpgradeCommand(a *app.App) *cobra.Command {
 		Short: "Finalize an upgrade, or keep the way back open",
 		Long: "Until an upgrade is finalized, every server can go back to the previous release, and features that\n" +
 			"need a new format are off. It is finalized by a command, or once all servers have run the new\n" +
-			"release for a week. `ashlar status` says whether going back is still possible.",
+			"release for a week. `ashlar status` says whether going back is still possible.\n\n" +
+			"Between releases with the same feature level, such as 0.8 and 0.9, there is nothing to finalize or\n" +
+			"hold, and the servers can go back at any time.",
 	}
 	add := func(name string, to pb.Upgrade_State, short, long string) {
 		cmd.AddCommand(&cobra.Command{
@@ -44,8 +46,8 @@ func clusterUpgradeCommand(a *app.App) *cobra.Command {
 	}
 	add("finalize", pb.Upgrade_FINALIZING, "Turn on the features of the new release, and give up the way back",
 		"finalize raises the cluster's feature level, even if the upgrade is held. Afterwards, the servers\n"+
-			"cannot go back to the previous release. Every metaserver and blockserver must run the new release\n"+
-			"and respond; otherwise nothing changes.")
+			"cannot go back to a release with a lower level. Every metaserver and blockserver must support the\n"+
+			"new level and respond; otherwise nothing changes.")
 	add("hold", pb.Upgrade_HELD, "Keep the upgrade from being finalized automatically",
 		"hold keeps the way back open until you run finalize or resume. The hold survives restarts, and\n"+
 			"going back and upgrading again.")
@@ -77,7 +79,7 @@ func setUpgrade(ctx context.Context, a *app.App, c *client.Client, to pb.Upgrade
 	}
 	line := report.UpgradeOf(status).Text()
 	if to == pb.Upgrade_FINALIZING {
-		line = "finalized; the servers cannot go back to an earlier release"
+		line = "finalized; the servers cannot go back to a release before " + release.Previous(status.GetFeatureLevel())
 	}
 	a.Screen.Printf("%s\n", line)
 	return nil
