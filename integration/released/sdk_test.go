@@ -19,10 +19,29 @@ var apidiff = flag.String("apidiff", "", "path of golang.org/x/exp/cmd/apidiff; 
 const module = "github.com/ashlar/ashlar"
 
 // importable is the least number of packages that programs could import in the last release.
-const importable = 53
+const importable = 54
 
 // rising has the constants whose job is to change.
 var rising = []string{"./metaserver/state.FeatureLevel", "./metaserver.FeatureLevel"}
+
+// moved has the old and new folders of the packages that have moved within internal since the last release, and whose
+// types exported names use. A program can use values of such a type, but cannot name it, so it does not notice the move.
+var moved = map[string]string{
+	"atrest":      "security/atrest",
+	"awsquery":    "s3/awsquery",
+	"backupparts": "backup/backupparts",
+	"blockindex":  "block/blockindex",
+	"direct":      "block/inprocess",
+	"diskwatch":   "disk/diskwatch",
+	"links":       "network/links",
+	"moving":      "minio/moving",
+	"readonly":    "health/readonly",
+	"relay":       "network/relay",
+	"setuprecord": "health/setuprecord",
+	"slashes":     "s3/slashes",
+	"trace":       "logging/trace",
+	"yield":       "pacing/yield",
+}
 
 // TestExportedNames compares the exported names of every importable package outside integration with those of the
 // last release. TestDeprecatedNames has the names that only earlier releases had.
@@ -50,11 +69,43 @@ func incompatibleChanges(t *testing.T, old, today string) map[string]string {
 	changes := map[string]string{}
 	for line := range strings.Lines(runAPIDiff(t, "-m", "-incompatible", old, today)) {
 		name, change, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "- "), ": ")
-		if !slices.Contains(rising, name) || !strings.HasPrefix(change, "value changed") {
+		hasRisen := slices.Contains(rising, name) && strings.HasPrefix(change, "value changed")
+		if !hasRisen && !isOnlyMove(change) {
 			changes[name] = change
 		}
 	}
 	return changes
+}
+
+// isOnlyMove reports whether the two types that a change names differ in nothing but the paths in moved.
+func isOnlyMove(change string) bool {
+	const internal = module + "/internal/"
+	types, isOfType := strings.CutPrefix(change, "changed from ")
+	old, today, _ := strings.Cut(types, " to ")
+	expected := old
+	for from, to := range moved {
+		expected = strings.ReplaceAll(expected, internal+from+".", internal+to+".")
+	}
+	return isOfType && expected != old && expected == today
+}
+
+func TestOnlyMovesAreExcused(t *testing.T) {
+	for from, to := range moved {
+		paths := strings.NewReplacer("OLD", module+"/internal/"+from, "NEW", module+"/internal/"+to)
+		for change, want := range map[string]bool{
+			"changed from func(*OLD.T) OLD.U to func(*NEW.T) NEW.U": true,
+			"changed from func(OLD.T) to func(NEW.T, int)":          false,
+			"changed from OLD.T to *NEW.T":                          false,
+			"changed from OLD.T to NEW.U":                           false,
+			"changed from OLD.T to NEW/other.T":                     false,
+			"changed from T to T":                                   false,
+			"removed":                                               false,
+		} {
+			if change = paths.Replace(change); isOnlyMove(change) != want {
+				t.Errorf("%s: excused is %t, not %t", change, !want, want)
+			}
+		}
+	}
 }
 
 func runAPIDiff(t *testing.T, args ...string) string {
