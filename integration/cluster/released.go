@@ -22,10 +22,13 @@ const (
 	FifthRelease = "a44fbc3a"
 	// SixthRelease, 0.6, keeps the flags that decide access in each process, and has no relays.
 	SixthRelease = "514f19ef"
+	// SeventhRelease, 0.7, serves no client until a move from MinIO has ended. It is the newest release with a lower
+	// feature level, so tests that finalize an upgrade begin on it.
+	SeventhRelease = "e68c39f1"
 )
 
 // Releases is the one list of released commits, the oldest first. Package integration/released says how to add one.
-var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, "cf7ade5e", FifthRelease, SixthRelease, "e68c39f1"}
+var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, "cf7ade5e", FifthRelease, SixthRelease, SeventhRelease, "9065105c"}
 
 // LastRelease is the newest of Releases.
 var LastRelease = Releases[len(Releases)-1]

@@ -11,12 +11,9 @@ import (
 	"github.com/ashlar/ashlar/integration/cluster"
 )
 
-// seventhRelease, 0.7, serves no client until the move has ended.
-const seventhRelease = "e68c39f1"
-
 func TestMoveThatAnEarlierReleaseBegan(t *testing.T) {
 	w := newSmallWorld(t, 1, "a", "b", "c", "d")
-	released := cluster.BuildReleased(t, t.Context(), seventhRelease)
+	released := cluster.BuildReleased(t, t.Context(), cluster.SeventhRelease)
 	w.SetBinary(released)
 	w.killServerAt("openat", w.find("files/d/*/part.1")...)
 
@@ -43,7 +40,7 @@ func TestMoveThatAnEarlierReleaseBegan(t *testing.T) {
 
 func TestFreeingThatAnEarlierReleaseBegan(t *testing.T) {
 	w := newFullWorld(t, fullVolume(2))
-	w.SetBinary(cluster.BuildReleased(t, t.Context(), seventhRelease))
+	w.SetBinary(cluster.BuildReleased(t, t.Context(), cluster.SeventhRelease))
 	w.choose("free", w.refused("not enough free space"))
 	w.killServerAt("unlinkat", w.findLeft("xl.meta")...)
 	w.SetBinary(ashlar)

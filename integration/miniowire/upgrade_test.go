@@ -20,7 +20,7 @@ import (
 	"github.com/ashlar/ashlar/internal/s3/slashes"
 )
 
-// correction is a wrong result of the last release that upgrade.md lists, by the bold words with which its note begins.
+// correction is a wrong result of release 0.7 that upgrade.md lists, by the bold words with which its note begins.
 type correction struct {
 	note     string
 	isInMode func(role string) bool
@@ -85,7 +85,7 @@ func TestManualListsCorrections(t *testing.T) {
 // the middle of them. What succeeds at the other must then give the same result, or be one of the corrections.
 func TestUpgradeKeepsResults(t *testing.T) {
 	tier.Need(t, tier.Full)
-	for _, release := range []string{cluster.SixthRelease, cluster.LastRelease} {
+	for _, release := range []string{cluster.SixthRelease, cluster.SeventhRelease, cluster.LastRelease} {
 		for _, role := range []string{"server", "minio"} {
 			t.Run(release+"/"+role, func(t *testing.T) { compareWithRelease(t, release, role) })
 		}
@@ -99,14 +99,16 @@ func compareWithRelease(t *testing.T, release, role string) {
 	for range tier.Pick(0, 8, 80) {
 		histories = append(histories, random.tellOfApplications())
 		// A bucket of 0.6 with both a and /a cannot be told from one that 0.7 has split, as upgrade.md says.
-		if release == cluster.LastRelease || role == "server" {
+		if release != cluster.SixthRelease || role == "server" {
 			histories = append(histories, random.tellOfAnyNames())
 		}
 	}
-	if release == cluster.LastRelease {
+	if release != cluster.SixthRelease {
 		for _, s := range random.tellAll() {
 			histories = append(histories, random.cut(s.steps, random.IntN(len(s.steps))))
 		}
+	}
+	if release == cluster.SeventhRelease {
 		histories = append(histories, random.cut([]request{withXML("PUT", "/$BUCKET?tagging", notXML)}, 0))
 		o.corrections = slices.DeleteFunc(slices.Clone(corrections), func(c correction) bool { return !c.isInMode(role) })
 	}
@@ -202,7 +204,7 @@ func TestDoctorMergesSplitFolders(t *testing.T) {
 	folders := []string{"/laptop/", "//desktop/", "/home//phone/"}
 	m, s := server.NewMachine(t, ashlar, nil), store{bucket: "backups"}
 	send := func(r request) response { return s.send(t, r.signed(headerV4)) }
-	for i, release := range []string{cluster.SixthRelease, "e68c39f1"} {
+	for i, release := range []string{cluster.SixthRelease, cluster.SeventhRelease} {
 		m.SetBinary(cluster.BuildReleased(t, t.Context(), release))
 		s.address = startRole(m, "minio")
 		send(call("PUT", "/$BUCKET"))

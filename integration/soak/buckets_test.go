@@ -30,7 +30,7 @@ func shortenPeriods(m *server.Machine) {
 	m.Run("gc", "set", "--grace", "10s", "--code-after", "10s", "--recode-within", "1m", "--audit-rows", fmt.Sprint(auditRows))
 }
 
-// createBuckets needs only what release 0.7 has.
+// createBuckets needs only what the last release has.
 func createBuckets(t *testing.T, m *server.Machine, receiver string) {
 	shortenPeriods(m)
 	for _, name := range buckets {

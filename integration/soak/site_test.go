@@ -96,6 +96,8 @@ type site struct {
 	key     s3.OneKey
 	// recoveryKey opens the backups of the cluster.
 	recoveryKey string
+	// releasedLevel is the cluster's feature level before the upgrade.
+	releasedLevel int
 	// faulty is the one of hosts whose encrypted disks are drives that can fail.
 	faulty  *host
 	drives  []*machines.Drive
@@ -257,6 +259,12 @@ func (s *site) findMember(h *host) string {
 
 // upgrade restarts each machine with the current binary, a root key and new disks. All users meet each mix of releases.
 func (s *site) upgrade(u *users) {
+	s.waitFor("the feature level", func() error {
+		if s.releasedLevel = s.readStatus().FeatureLevel; s.releasedLevel == 0 {
+			return errors.New("the status names none")
+		}
+		return nil
+	})
 	for _, h := range s.hosts {
 		h.restart(func() {
 			h.SetBinary(ashlar)
@@ -268,10 +276,13 @@ func (s *site) upgrade(u *users) {
 	}
 }
 
-// finalize sees that the feature level rises with the command, and not before.
+// finalize sees that the feature level rises with the command, and not before. A release with today's level leaves
+// nothing to finalize.
 func (s *site) finalize() {
-	s.awaitUpgrade("pending", state.FeatureLevel-1)
-	s.hosts[0].AwaitSuccess("cluster", "upgrade", "finalize") // It is refused until all servers respond.
+	if s.releasedLevel < state.FeatureLevel {
+		s.awaitUpgrade("pending", s.releasedLevel)
+		s.hosts[0].AwaitSuccess("cluster", "upgrade", "finalize") // It is refused until all servers respond.
+	}
 	s.awaitUpgrade("finalized", state.FeatureLevel)
 }
 
