@@ -55,7 +55,7 @@ func (n *directNode) Put(from inprocess.Caller, b inprocess.Block) (ack *pb.Ack,
 		}
 		claim, err := s.putWithChecksum(ctx, store.PutRequest{
 			Hash: b.Hash, Version: b.Version, Body: b.Frames, Zstd: true, PlainSize: b.PlainSize, Verified: true, Warm: b.Warm,
-			WithForm: b.Form != protocol.Form{}, Form: b.Form, PageHashes: b.PageHashes,
+			WithForm: b.Form != protocol.Form{}, Form: b.Form, PageHashes: b.PageHashes, SharedIndex: b.Index,
 		}, parity.ShardKind(b.Shard))
 		if err != nil {
 			return err

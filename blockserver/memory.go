@@ -40,6 +40,11 @@ func (m *memory) discharge(who rpc.Sender, n int) {
 	m.bytes.Give(who, int64(n))
 }
 
+// isLow reports whether more than half of the node's limit, or of the process's, is in use.
+func (m *memory) isLow() bool {
+	return m.bytes.Used() > m.bytes.Limit()/2 || m.shared.bytes.Used() > m.shared.bytes.Limit()/2
+}
+
 // lease is a pooled buffer that counts against the memory limit until it is released.
 type lease struct {
 	buf   []byte

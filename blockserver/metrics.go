@@ -144,6 +144,7 @@ var (
 		"When the scrub last verified the part of the disk that it has not verified for the longest time, in Unix seconds; 0 if some part was never verified.", "disk")
 	scrubPausedDesc = newGauge("ashlar_blockserver_scrub_paused", "1 while an operator has paused the scrub, else 0.", "disk")
 	slowDesc        = newGauge("ashlar_blockserver_disk_slow_seconds", "How long one read or sync takes while the disk is slow, else 0.", "disk")
+	directDesc      = newGauge("ashlar_blockserver_disk_direct_written_bytes_total", "Bytes of blocks that have bypassed the page cache (O_DIRECT).", "disk")
 	failedDesc      = newGauge("ashlar_blockserver_disk_failed", "1 if the blockserver no longer uses the disk because it failed, else 0.", "disk")
 )
 
@@ -193,6 +194,7 @@ func (c state) Collect(out chan<- prometheus.Metric) {
 		send(acksDesc, prometheus.CounterValue, float64(d.Acks), disk)
 		send(fullDesc, prometheus.GaugeValue, boolToFloat(d.Full), disk)
 		send(slowDesc, prometheus.GaugeValue, d.Slow.Seconds(), disk)
+		send(directDesc, prometheus.CounterValue, float64(d.WrittenDirectly), disk)
 		send(failedDesc, prometheus.GaugeValue, boolToFloat(d.Failure != nil), disk)
 		ledger := scrubToWire(scrubbed[i])
 		send(verifiedDesc, prometheus.CounterValue, float64(ledger.Files), disk)

@@ -9,6 +9,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/internal/block/parity"
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/internal/logging/trace"
@@ -42,7 +43,7 @@ func (s *Server) putBlock(ctx *fasthttp.RequestCtx, h protocol.Hash) error {
 	if err != nil {
 		return err
 	}
-	body, err := s.readBody(ctx, maxBodySize(&r))
+	body, err := s.readBodyAt(ctx, maxBodySize(&r), inprocess.FramesOffset(r.PlainSize))
 	if err != nil {
 		return err
 	}
@@ -159,6 +160,7 @@ func (s *Server) storeAndReply(ctx *fasthttp.RequestCtx, r store.PutRequest, bod
 		body.release()
 		return err
 	}
+	r.LowMemory = s.memory.isLow()
 	r.Written = sync.OnceFunc(func() {
 		s.memory.discharge(who, work)
 		body.release()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/internal/blocks"
 	"github.com/ashlar/ashlar/internal/block/blockzstd"
+	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/internal/block/parity"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -63,11 +64,12 @@ func (p *put) storeStripe(ctx context.Context, pg *page, g *group) error {
 // frameParity encodes a parity block without trying to compress it, and releases plain.
 func (c *Client) frameParity(plain []byte) *blocks.EncodedBlock {
 	defer c.buffers.Put(plain)
-	body := blockzstd.AppendRaw(c.buffers.Get(blockzstd.RawSize(len(plain)))[:0], plain)
-	encoded := &blocks.EncodedBlock{Hash: protocol.HashOf(plain), Plain: len(plain), Body: body}
+	body, buffer := c.buffers.GetPlaced(blockzstd.RawSize(len(plain)), inprocess.FileHeaderSize) // It has no page hashes.
+	body = blockzstd.AppendRaw(body, plain)
+	encoded := &blocks.EncodedBlock{Hash: protocol.HashOf(plain), Plain: len(plain), Body: body, Buffer: buffer}
 	encoded.Free = func() {
 		if !encoded.IsLent() {
-			c.buffers.Put(body)
+			c.buffers.Put(encoded.Buffer)
 		}
 	}
 	return encoded

@@ -139,22 +139,28 @@ func TestCodeCostsDeletions(t *testing.T) {
 }
 
 // sumSentBytes adds up the bytes of blocks that the nodes have sent.
-func (b *codedBed) sumSentBytes() (sum float64) {
+func (b *codedBed) sumSentBytes() float64 {
 	b.t.Helper()
-	for _, m := range b.c.Block {
+	return sumOverNodes(b.t, b.c, "ashlar_blockserver_sent_bytes_total")
+}
+
+// sumOverNodes adds up one series of all blockservers.
+func sumOverNodes(t testing.TB, c *cluster.Cluster, series string) (sum float64) {
+	t.Helper()
+	for _, m := range c.Block {
 		answer, err := http.Get("http://" + m.Address + "/metrics")
 		if err != nil {
-			b.t.Fatal(err)
+			t.Fatal(err)
 		}
 		text, _ := io.ReadAll(answer.Body) // a part fails to parse
 		_ = answer.Body.Close()
-		_, rest, _ := strings.Cut(string(text), "\nashlar_blockserver_sent_bytes_total ")
+		_, rest, _ := strings.Cut(string(text), "\n"+series+" ")
 		number, _, _ := strings.Cut(rest, "\n")
-		sent, err := strconv.ParseFloat(number, 64)
+		value, err := strconv.ParseFloat(number, 64)
 		if err != nil {
-			b.t.Fatalf("the metrics of %s: %v", m.Name, err)
+			t.Fatalf("the metrics of %s: %v", m.Name, err)
 		}
-		sum += sent
+		sum += value
 	}
 	return sum
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/internal/disk/directio"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -44,7 +45,7 @@ type step struct {
 }
 
 // TestPowerCut cuts the power of a whole cluster. Six processes keep all their data on one
-// ext4 image while clients put, replace and delete small objects. Now and then the image is
+// image while clients put, replace and delete objects, most of them small. Now and then the image is
 // cloned as it is, without what was not synced, and later a cluster starts on each clone.
 // What was acknowledged before the cut is there, and what was deleted is not.
 func TestPowerCut(t *testing.T) {
@@ -53,7 +54,9 @@ func TestPowerCut(t *testing.T) {
 	if *cutIsEncrypted {
 		test.cfg.Secrets = t.TempDir()
 	}
-	cutPower(t, test)
+	t.Run("ext4", func(t *testing.T) { cutPower(t, test) })
+	test.isXFS = true
+	t.Run("XFS", func(t *testing.T) { cutPower(t, test) })
 }
 
 // TestPowerCutWhileCoding does the same while blocks are coded with 6+3, and stripes are replaced. After each cut, the
@@ -134,11 +137,15 @@ const (
 	cutBucket = "cut"
 	// indexedBlockSize is above blockindex.MinBlockSize.
 	indexedBlockSize = 144 << 10
+	// directBytes is the series of a blockserver's bytes that have bypassed the page cache.
+	directBytes = `ashlar_blockserver_disk_direct_written_bytes_total{disk="0"}`
 )
 
 // powerCut describes a test of power cuts.
 type powerCut struct {
 	cfg cluster.Config
+	// isXFS puts the cluster on XFS instead of ext4.
+	isXFS bool
 	// least is the size of the smallest object. steps is how many changes are acknowledged between two cuts.
 	least, steps int
 	// blockSize is 0 for the default.
@@ -164,7 +171,11 @@ func cutPower(t *testing.T, test powerCut) {
 	storetest.RunOrSkip(t, "mount", "-o", "loop", outer, clones)
 	t.Cleanup(func() { unmount(t, clones) })
 	storetest.RunOrSkip(t, "truncate", "-s", "5G", live)
-	storetest.RunOrSkip(t, "mkfs.ext4", "-q", "-F", live)
+	if test.isXFS {
+		storetest.RunOrSkip(t, "mkfs.xfs", "-q", live)
+	} else {
+		storetest.RunOrSkip(t, "mkfs.ext4", "-q", "-F", live)
+	}
 	storetest.RunOrSkip(t, "mount", "-o", "loop", live, disk)
 	mounted := true
 	t.Cleanup(func() {
@@ -190,7 +201,14 @@ func cutPower(t *testing.T, test powerCut) {
 	names := churn(t, ctx, c, seed, test.least, test.blockSize, func(work func(int)) {
 		for i := range *powerCuts {
 			next := cut{image: filepath.Join(clones, fmt.Sprintf("cut%d", i))}
+			earlier := sumOverNodes(t, c, directBytes)
 			work(test.steps)
+			direct := sumOverNodes(t, c, directBytes) - earlier
+			for direct == 0 && ctx.Err() == nil { // Each cut must follow direct writes.
+				work(1)
+				direct = sumOverNodes(t, c, directBytes) - earlier
+			}
+			t.Logf("%.0f bytes were written directly before cut %d", direct, i)
 			if test.awaitMoment != nil {
 				test.awaitMoment()
 			}
@@ -360,11 +378,15 @@ func change(ctx context.Context, sdk *client.Client, random *rand.Rand, name str
 		if random.IntN(20) == 0 {
 			size *= 20
 		}
-		// One put in four has as many blocks as the smallest, but they are large enough for an index.
+		// One put in four has as many blocks as the smallest, but they are large enough for an index, and some for
+		// direct writes.
 		indexed := random.IntN(4) == 0
 		if indexed {
 			blocks := least / cmp.Or(blockSize, least)
 			blockSize = indexedBlockSize
+			if random.IntN(3) == 0 {
+				blockSize = directio.MinSize
+			}
 			size = blocks * blockSize
 		}
 		content := randomBytes(random, size)

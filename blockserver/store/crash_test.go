@@ -217,6 +217,7 @@ func TestScriptUsesEveryVerb(t *testing.T) {
 	for _, v := range []crashfs.Verb{
 		crashfs.VerbCreate, crashfs.VerbOpen, crashfs.VerbMkdir, crashfs.VerbRename, crashfs.VerbRemove, crashfs.VerbReadDir,
 		crashfs.VerbSyncDir, crashfs.VerbSyncAll, crashfs.VerbRead, crashfs.VerbWrite, crashfs.VerbSync, crashfs.VerbLock,
+		crashfs.VerbWriteDirect,
 	} {
 		if !used[v] {
 			t.Errorf("the script never uses %s", v)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
+	"github.com/ashlar/ashlar/internal/disk/directio"
 	"github.com/ashlar/ashlar/internal/disk/diskwatch"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol"
@@ -60,6 +61,9 @@ type disk struct {
 	journal *journal
 	fresh   fresh
 	watcher *diskwatch.Watcher
+	// directLimits is nil until the first large block is written. writtenDirectly counts bytes (direct.go).
+	directLimits    atomic.Pointer[directio.Limits]
+	writtenDirectly atomic.Uint64
 
 	// keys unlock the disk. folder and names are nil if it is unencrypted (encryption.go).
 	keys   atrest.Keys
@@ -202,6 +206,7 @@ func (d *disk) state() DiskState {
 	st.FoundBad, st.Key, st.RecoveryKey = d.foundBad.Load(), d.key(), d.recoveryKeyName()
 	st.Failure, st.Retired, st.Slow = d.checkUsable(), d.retired.Load(), d.watcher.Delay()
 	st.Operations, st.OperationsUs = d.watcher.CountEnded()
+	st.WrittenDirectly = d.writtenDirectly.Load()
 	space, err := d.space()
 	if err != nil && st.Failure == nil {
 		st.Failure = err

@@ -10,6 +10,13 @@ import (
 // TakeBuffer takes a buffer for size bytes out of its pool, and returns its capacity. If that is 0, the pool had none.
 func TakeBuffer(size int) int { return cap(buffers.Get(size).Data) }
 
+// SpendAllowance acts as if each disk had got many warm copies that nobody has read.
+func (s *Store) SpendAllowance() {
+	for _, d := range s.disks {
+		d.fresh.spend(maxFresh)
+	}
+}
+
 // WithoutEvent returns the bytes of a batch without its entries of one kind. Other bytes come
 // back as they are.
 func WithoutEvent(b []byte, kind uint8) []byte {

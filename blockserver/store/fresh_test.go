@@ -3,6 +3,8 @@ package store
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -26,4 +28,41 @@ func TestFresh(t *testing.T) {
 	if len(f.queue) != 3 || len(f.unread) != 3 || f.bytes != maxFresh {
 		t.Errorf("%d blocks of %d bytes are fresh, and %d unread", len(f.queue), f.bytes, len(f.unread))
 	}
+}
+
+// TestFreshAllowance: a backup soon bypasses the page cache, a build cache never does, and a pause begins anew.
+func TestFreshAllowance(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size, blocks = maxFresh / 8, 100
+		var f fresh
+		var last protocol.Hash
+		countCached := func(readEvery int) (cached int) {
+			for i := range blocks {
+				if f.spend(size) {
+					cached++
+				}
+				last[0]++
+				f.add(last, size)
+				if (i+1)%readEvery == 0 {
+					f.noteRead(last)
+					f.noteRead(last) // Only the first read counts.
+				}
+				time.Sleep(freshPause / 2)
+			}
+			return cached
+		}
+		check := func(what string, readEvery, want int) {
+			t.Helper()
+			if got := countCached(readEvery); got != want {
+				t.Errorf("%s: %d of %d blocks are cached, not %d", what, got, blocks, want)
+			}
+		}
+		check("a backup", blocks+1, 8)
+		check("a backup with one read", blocks/2+1, readReward)
+		check("all are read", 1, blocks-1)
+		check("some are read", readReward, blocks)
+		check("another backup", blocks+1, 8)
+		time.Sleep(freshPause)
+		check("a backup after a pause", blocks+1, 8)
+	})
 }

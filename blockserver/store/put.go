@@ -31,11 +31,13 @@ type PutRequest struct {
 	// PageHashes are the per-page hashes of the content, supplied by a caller that sets Verified. Without them, such a
 	// block's file gets no index for range reads.
 	PageHashes blockindex.Hashes
+	// SharedIndex, unless it is nil, is the same for all requests with this Body and these PageHashes.
+	SharedIndex *blockindex.Shared
 	// WithForm asks for an acknowledgement with the file's form, the checksum of its stored encoding. Form may be set
 	// to that of Body, which saves hashing Body again.
 	WithForm bool
 	Form     protocol.Form
-	// Warm says that readers prefer this copy. Other large blocks leave the page cache as soon as they are synced.
+	// Warm says that readers prefer this copy. Other large blocks bypass the page cache, or leave it once they are synced.
 	Warm bool
 	// PlainSize is the declared length of the uncompressed bytes. If it is unknown, it is -1, and the limit is
 	// protocol.MaxBlockSize.
@@ -48,6 +50,9 @@ type PutRequest struct {
 	// Written is called at most once, when Put no longer needs Body but has yet to return: a large block may have to
 	// wait long for the disk's sync, and its bytes need not stay in memory meanwhile. It may be nil.
 	Written func()
+	// LowMemory says that the caller needs Body back soon. It is then copied to the page cache, because a direct write
+	// holds it until the disk has got to it.
+	LowMemory bool
 }
 
 // encodedBlock is a verified block in its stored encoding.
@@ -59,7 +64,11 @@ type encodedBlock struct {
 	// field stored.
 	index      []byte
 	pageHashes blockindex.Hashes
-	warm       bool
+	// sharedIndex is set only if stored and pageHashes are those of the request.
+	sharedIndex *blockindex.Shared
+	warm        bool
+	// needsBodyBack rules out a direct write (PutRequest.LowMemory).
+	needsBodyBack bool
 	// form is the checksum of the stored zstd frames. It is set only if the write acknowledgement must include it.
 	form protocol.Form
 	// written releases the body's memory. It is nil if another disk may need the body.
@@ -92,10 +101,11 @@ func (s *Store) Put(ctx context.Context, r PutRequest) (protocol.Claim, error) {
 		}
 	}
 	if s.writesIndexes.Load() {
-		p.index = blockfile.NewIndex(p.stored, int(p.plainSize), p.pageHashes)
+		p.index = p.sharedIndex.Get(func() []byte { return blockfile.NewIndex(p.stored, int(p.plainSize), p.pageHashes) })
 	}
 	p.warm = r.Warm
 	if len(s.disks) == 1 {
+		p.needsBodyBack = r.LowMemory
 		p.written = func() {
 			giveBack()
 			if r.Written != nil {
@@ -129,7 +139,9 @@ func (s *Store) encodeBlock(ctx context.Context, r PutRequest, buf *bufferpool.B
 		if r.PageHashes != nil && !r.PageHashes.Match(r.Hash, r.PlainSize) {
 			return encodedBlock{}, protocol.Errorf(protocol.HashMismatch, "the page hashes do not match block %s", r.Hash)
 		}
-		return encodedBlock{hash: r.Hash, plainSize: uint32(r.PlainSize), stored: r.Body, form: r.Form, pageHashes: r.PageHashes}, nil
+		return encodedBlock{
+			hash: r.Hash, plainSize: uint32(r.PlainSize), stored: r.Body, form: r.Form, pageHashes: r.PageHashes, sharedIndex: r.SharedIndex,
+		}, nil
 	}
 	codec, err := s.codecs.get(ctx)
 	if err != nil {
@@ -223,7 +235,7 @@ func (s *Store) storeOnDisk(d *disk, adm *admission, p encodedBlock, v protocol.
 	}
 	d.acks.raiseHighestSeen(v)
 	adm.noteWrite(v)
-	p, release := d.encryptBlock(p)
+	p, release := d.encryptBlock(p, head)
 	defer release()
 	job, err := d.writeBlockFile(p, head)
 	if err != nil {
@@ -312,11 +324,10 @@ func (d *disk) writeBlockFile(p encodedBlock, head blockfile.Header) (*job, erro
 	if err := d.makeLeaf(p.hash); err != nil {
 		return nil, err
 	}
-	file, err := d.createTmpFile(tmp, !journaled, prefix, p.stored)
+	file, err := d.createTmpFile(tmp, !journaled, func(t *tmpFile) error { return t.writeBlock(prefix, p) })
 	if err != nil {
 		return nil, errors.Join(err, d.removeTmp(tmp))
 	}
-	file.warm = p.warm
 	finish := sync.OnceValue(file.finish)
 	if journaled {
 		if err := finish(); err != nil {
@@ -378,38 +389,51 @@ type tmpFile struct {
 
 // writeTmpFile writes a new file, and syncs it if sync is true.
 func (d *disk) writeTmpFile(name string, sync bool, parts ...[]byte) error {
-	file, err := d.createTmpFile(name, sync, parts...)
+	file, err := d.createTmpFile(name, sync, func(t *tmpFile) error { return t.write(parts...) })
 	if err != nil {
 		return err
 	}
 	return file.finish()
 }
 
-// createTmpFile writes a new file, on which the caller must call finish. If sync is false, createTmpFile preallocates
-// the file's space, so that a later sync of the file system cannot run out of space.
-func (d *disk) createTmpFile(name string, sync bool, parts ...[]byte) (*tmpFile, error) {
+// createTmpFile makes a new file and fills it with write. The caller must call finish on the result.
+func (d *disk) createTmpFile(name string, sync bool, write func(*tmpFile) error) (*tmpFile, error) {
 	file, err := d.fs.Create(name)
 	if err != nil {
 		return nil, d.wrapCreateError("create", err)
 	}
-	if !sync {
+	t := &tmpFile{disk: d, file: file, sync: sync}
+	if err := write(t); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return t, nil
+}
+
+// write writes the whole file through the page cache. If the file gets no sync of its own, write preallocates its space,
+// so that a later sync of the file system cannot run out of space.
+func (t *tmpFile) write(parts ...[]byte) error {
+	if !t.sync {
 		var size int64
 		for _, part := range parts {
 			size += int64(len(part))
 		}
-		err := file.Allocate(size)
-		if sync = errors.Is(err, errors.ErrUnsupported); err != nil && !sync {
-			return nil, errors.Join(d.wrapWriteError("allocate", err), file.Close())
+		err := t.file.Allocate(size)
+		t.sync = errors.Is(err, errors.ErrUnsupported)
+		if err != nil && !t.sync {
+			return t.disk.wrapWriteError("allocate", err)
 		}
 	}
-	var off int64
+	return t.writeAt(0, parts...)
+}
+
+func (t *tmpFile) writeAt(offset int64, parts ...[]byte) error {
 	for _, part := range parts {
-		if _, err := file.WriteAt(part, off); err != nil {
-			return nil, errors.Join(d.wrapWriteError("write", err), file.Close())
+		if _, err := t.file.WriteAt(part, offset); err != nil {
+			return t.disk.wrapWriteError("write", err)
 		}
-		off += int64(len(part))
+		offset += int64(len(part))
 	}
-	return &tmpFile{disk: d, file: file, sync: sync}, nil
+	return nil
 }
 
 // finish syncs the file, if that was asked for, and closes it. A failed sync is never repeated: the file is abandoned,

@@ -259,6 +259,8 @@ type DiskState struct {
 	Slow time.Duration
 	// Operations counts the reads and writes of blocks, and OperationsUs sums their latencies in microseconds.
 	Operations, OperationsUs uint64
+	// WrittenDirectly counts the bytes that have bypassed the page cache since Open.
+	WrittenDirectly uint64
 	// Failure is the error that made the disk fail; nil while it works.
 	Failure error
 	// Retired means that the disk has failed and the node is registered without it.

@@ -21,7 +21,7 @@ import (
 const (
 	// fuseTimeout bounds the wait for the mount of a drive's image.
 	fuseTimeout = time.Minute
-	// The ioctl EXT4_IOC_SHUTDOWN, and its argument that writes nothing more.
+	// The ioctl EXT4_IOC_SHUTDOWN, which XFS has too, and its argument that writes nothing more.
 	ext4Shutdown, withoutFlush = 0x8004587d, 2
 )
 
@@ -37,7 +37,8 @@ type Drive struct {
 	memory *Disk
 	device *os.File
 	// fuse is nil if the drive cannot hang.
-	fuse *exec.Cmd
+	fuse  *exec.Cmd
+	isXFS bool
 }
 
 // MissingDrives returns why NewDrive fails on this system, or nil.
@@ -50,10 +51,17 @@ func MissingDrives() error {
 }
 
 // NewDrive creates dir and mounts an empty drive there. Only what is written takes memory.
-func NewDrive(dir string, size int64) (*Drive, error) { return newDrive(dir, size, true) }
+func NewDrive(dir string, size int64) (*Drive, error) { return newDrive(&Drive{Dir: dir}, size, true) }
 
 // NewQuickDrive is NewDrive without FUSE. The drive takes less CPU, but cannot hang.
-func NewQuickDrive(dir string, size int64) (*Drive, error) { return newDrive(dir, size, false) }
+func NewQuickDrive(dir string, size int64) (*Drive, error) {
+	return newDrive(&Drive{Dir: dir}, size, false)
+}
+
+// NewXFSDrive is NewQuickDrive with XFS, which cannot TurnReadOnly.
+func NewXFSDrive(dir string, size int64) (*Drive, error) {
+	return newDrive(&Drive{Dir: dir, isXFS: true}, size, false)
+}
 
 // BindDrive creates dir and shows there the file system that is mounted at source. The drive cannot fail.
 func BindDrive(dir, source string) (*Drive, error) {
@@ -63,12 +71,12 @@ func BindDrive(dir, source string) (*Drive, error) {
 	return &Drive{Dir: dir}, os.NewSyscallError("bind mount of "+source, unix.Mount(source, dir, "", unix.MS_BIND, ""))
 }
 
-func newDrive(dir string, size int64, canHang bool) (*Drive, error) {
-	memory, err := NewDisk(dir+".device", 2*size)
+func newDrive(d *Drive, size int64, canHang bool) (*Drive, error) {
+	memory, err := NewDisk(d.Dir+".device", 2*size)
 	if err != nil {
 		return nil, err
 	}
-	d := &Drive{Dir: dir, memory: memory}
+	d.memory = memory
 	if err := d.format(size, canHang); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
@@ -77,8 +85,11 @@ func newDrive(dir string, size int64, canHang bool) (*Drive, error) {
 
 func (d *Drive) format(size int64, canHang bool) error {
 	stored, served := filepath.Join(d.memory.Dir, "stored"), filepath.Join(d.memory.Dir, "served")
-	err := errors.Join(os.MkdirAll(d.Dir, 0o700), os.Mkdir(stored, 0o700), os.Mkdir(served, 0o700),
-		runCommand(fmt.Sprintf("mkfs.ext4 -q -m 0 -b 4096 -E lazy_itable_init=1,lazy_journal_init=1 %s/image %dk", stored, size>>10)))
+	mkfs := fmt.Sprintf("mkfs.ext4 -q -m 0 -b 4096 -E lazy_itable_init=1,lazy_journal_init=1 %s/image %dk", stored, size>>10)
+	if d.isXFS {
+		mkfs = fmt.Sprintf("mkfs.xfs -q -d file,size=%d,name=%s/image", size, stored)
+	}
+	err := errors.Join(os.MkdirAll(d.Dir, 0o700), os.Mkdir(stored, 0o700), os.Mkdir(served, 0o700), runCommand(mkfs))
 	if err != nil {
 		return err
 	}
@@ -116,6 +127,9 @@ func (d *Drive) serve(stored, served string) (err error) {
 
 // Mount mounts the drive at Dir.
 func (d *Drive) Mount() error {
+	if d.isXFS {
+		return runCommand("mount -t xfs -o noatime " + d.device.Name() + " " + d.Dir)
+	}
 	return runCommand("mount -t ext4 -o noatime,noinit_itable,errors=remount-ro " + d.device.Name() + " " + d.Dir)
 }
 
@@ -256,7 +270,7 @@ func (d *Drive) Replace(size int64) error {
 	if err := d.Close(); err != nil {
 		return err
 	}
-	empty, err := newDrive(d.Dir, size, d.fuse != nil)
+	empty, err := newDrive(&Drive{Dir: d.Dir, isXFS: d.isXFS}, size, d.fuse != nil)
 	if err == nil {
 		empty.Volume = d.Volume
 		*d = *empty

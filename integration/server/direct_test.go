@@ -51,6 +51,12 @@ func TestTheGatewayReachesItsDiskWithoutASocket(t *testing.T) {
 
 func countDirectRequests(t *testing.T, login, address string) int {
 	t.Helper()
+	return readCounter(t, login, address, "ashlar_blockserver_direct_requests_total")
+}
+
+// readCounter returns the first series of a blockserver's metric.
+func readCounter(t *testing.T, login, address, name string) int {
+	t.Helper()
 	c := newHTTPClient(t, login)
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+address+"/metrics", nil)
 	must(t, err)
@@ -59,13 +65,13 @@ func countDirectRequests(t *testing.T, login, address string) int {
 	defer a.Body.Close()
 	text, err := io.ReadAll(a.Body)
 	must(t, err)
-	found := regexp.MustCompile(`(?m)^ashlar_blockserver_direct_requests_total\S* (\d+)$`).FindSubmatch(text)
+	found := regexp.MustCompile(`(?m)^` + name + `\S* (\S+)$`).FindSubmatch(text)
 	if found == nil {
 		t.Fatalf("the metric is not in:\n%s", text)
 	}
-	n, err := strconv.Atoi(string(found[1]))
+	n, err := strconv.ParseFloat(string(found[1]), 64)
 	must(t, err)
-	return n
+	return int(n)
 }
 
 // newHTTPClient returns a client with the certificate and the CA in the file of a login.

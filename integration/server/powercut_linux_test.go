@@ -89,6 +89,8 @@ func TestPowerCut(t *testing.T) {
 	}
 	t.Run("one disk", powerCut{disks: 1}.run)
 	t.Run("one encrypted disk", powerCut{disks: 1, isEncrypted: true}.run)
+	t.Run("direct writes on ext4", powerCut{disks: 3, awaitsDirect: true}.run)
+	t.Run("direct writes on XFS", powerCut{disks: 3, awaitsDirect: true, isXFS: true}.run)
 	t.Run("coded", powerCut{disks: 6, code: "4+2"}.run)
 	t.Run("coded and encrypted", powerCut{disks: 6, code: "4+2", isEncrypted: true}.run)
 	t.Run("upgrade", powerCut{disks: 1, upgrades: true}.run)
@@ -106,6 +108,9 @@ type powerCut struct {
 	upgrades bool
 	// hasOverlay puts an overlay file system on each disk. As on ZFS and btrfs, the journal then has no content.
 	hasOverlay bool
+	isXFS      bool
+	// awaitsDirect delays each cut until the server has written past the page cache.
+	awaitsDirect bool
 }
 
 // leastUpgradeCuts is enough to upgrade, go back, upgrade again and finalize.
@@ -155,6 +160,17 @@ func hasTableWithID(t *testing.T, folder string) (found bool) {
 	return found
 }
 
+// awaitDirectWrites returns how many bytes have bypassed the page cache since the server's start, once there are some.
+func awaitDirectWrites(t *testing.T, m *Machine, firstFolder string) (sum int) {
+	awaitStatus(m, "blocks are written directly", func(s status) bool {
+		for _, node := range s.Blockservers {
+			sum += readCounter(t, filepath.Join(firstFolder, "login.pem"), node.Address, "ashlar_blockserver_disk_direct_written_bytes_total")
+		}
+		return sum > 0
+	})
+	return sum
+}
+
 func (p powerCut) run(t *testing.T) {
 	line := []string{"--buckets", "docs"}
 	cuts, first := *powerCuts, ashlar
@@ -167,8 +183,15 @@ func (p powerCut) run(t *testing.T) {
 		line = append(line, "--code", p.code)
 	}
 	var drives []*machines.Drive
+	makeDrive := machines.NewQuickDrive
+	if p.isXFS {
+		if _, err := exec.LookPath("mkfs.xfs"); err != nil {
+			t.Skip(err)
+		}
+		makeDrive = machines.NewXFSDrive
+	}
 	for range p.disks {
-		d, err := machines.NewQuickDrive(filepath.Join(t.TempDir(), "disk"), 2<<30)
+		d, err := makeDrive(filepath.Join(t.TempDir(), "disk"), 2<<30)
 		must(t, err)
 		t.Cleanup(func() { _ = d.Close() })
 		if p.hasOverlay {
@@ -220,6 +243,9 @@ func (p powerCut) run(t *testing.T) {
 			})
 		}
 		wait.Until(t, "changes are acknowledged", func() bool { return acknowledged.Load() >= enough || len(failures) > 0 })
+		if p.awaitsDirect && len(failures) == 0 {
+			t.Logf("%d bytes were written directly before cut %d", awaitDirectWrites(t, m, drives[0].Dir), cut)
+		}
 		if len(failures) > 0 {
 			t.Fatalf("before cut %d: %v", cut, <-failures)
 		}

@@ -5,6 +5,7 @@
 // A crash may do the following. The seed decides each case:
 //   - Bytes written since a file's last sync are kept or lost in sectors of 512 bytes. A
 //     sector may be torn at any byte. Bytes outside the written range never change.
+//     The same goes for direct writes, which may still be in the cache of the device.
 //   - A file may have its new length without the new bytes, which then read as zeros.
 //   - Each name in a directory returns to any of its states since the directory's last
 //     sync, independently of other names. So a rename may leave both names, or none.

@@ -21,6 +21,8 @@ const (
 	VerbRead    Verb = "read"
 	VerbWrite   Verb = "write"
 	VerbSync    Verb = "sync"
+	// VerbWriteDirect is a write that bypasses the page cache.
+	VerbWriteDirect Verb = "writedirect"
 )
 
 // Syncs reports whether the operation makes something durable.
@@ -29,7 +31,7 @@ func (v Verb) Syncs() bool { return v == VerbSync || v == VerbSyncDir || v == Ve
 // Changes reports whether the operation changes what is on the disk, now or after a crash.
 func (v Verb) Changes() bool {
 	switch v {
-	case VerbCreate, VerbMkdir, VerbRename, VerbRemove, VerbWrite:
+	case VerbCreate, VerbMkdir, VerbRename, VerbRemove, VerbWrite, VerbWriteDirect:
 		return true
 	}
 	return v.Syncs()
@@ -47,8 +49,8 @@ type Op struct {
 type Fault struct {
 	Err error
 	// After lets the operation take effect before it fails. Otherwise the operation has no effect, except that a write
-	// that fails for lack of space, or because of a crash, writes its first half. A failed sync always makes a random
-	// part of the pending data durable.
+	// that fails for lack of space, or because of a crash, writes its first half. A failed direct write always writes
+	// some of its sectors, and a failed sync always makes a random part of the pending data durable.
 	After bool
 }
 

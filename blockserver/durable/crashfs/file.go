@@ -7,6 +7,7 @@ import (
 	"syscall"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
+	"github.com/ashlar/ashlar/internal/disk/directio"
 )
 
 // file is an open inode.
@@ -17,7 +18,10 @@ type file struct {
 	writable bool
 }
 
-var _ durable.File = (*file)(nil)
+var (
+	_ durable.File  = (*file)(nil)
+	_ directio.File = (*file)(nil)
+)
 
 func (f *file) ReadAt(p []byte, off int64) (n int, err error) {
 	defer f.fs.beginOp(VerbRead, f.name, &err)()
@@ -53,6 +57,33 @@ func (f *file) WriteAt(p []byte, off int64) (n int, err error) {
 		err = pathError(VerbWrite, f.name, syscall.ENOSPC)
 	}
 	return n, err
+}
+
+// DirectLimits implements directio.File. It has no least size, so that tests with small blocks make direct writes too.
+func (f *file) DirectLimits() directio.Limits { return directio.Limits{Unit: directio.PageSize} }
+
+// WriteDirect implements directio.File.
+func (f *file) WriteDirect(p []byte, off int64) (err error) {
+	defer f.fs.beginOp(VerbWriteDirect, f.name, &err)()
+	switch {
+	case err == ErrCrashed:
+		return err
+	case err != nil: // The device completes the requests of one write in any order.
+		luck := f.fs.newLuck()
+		for at := 0; at+sector <= len(p); at += sector {
+			if luck.IntN(2) == 0 {
+				f.writeFitting(p[at:at+sector], off+int64(at))
+			}
+		}
+		return err
+	case !f.writable || off < 0:
+		return pathError(VerbWriteDirect, f.name, syscall.EBADF)
+	case off%directio.PageSize != 0 || len(p)%directio.PageSize != 0:
+		return pathError(VerbWriteDirect, f.name, directio.ErrRefused)
+	case f.writeFitting(p, off) < len(p):
+		return pathError(VerbWriteDirect, f.name, syscall.ENOSPC)
+	}
+	return nil
 }
 
 // writeFitting writes as much of p as the disk has space for.

@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
+	"github.com/ashlar/ashlar/internal/disk/directio"
 	"github.com/ashlar/ashlar/internal/disk/diskwatch"
 	"github.com/ashlar/ashlar/internal/disk/hung"
 )
@@ -36,7 +37,7 @@ const (
 	confirmTicks = 2
 	// unlimited is for the sync of a whole file system, which may have minutes of writes to do.
 	unlimited = math.MaxInt
-	// pieceSize is the most bytes that one call reads or writes. Up to smallSize, they need no pooled buffer.
+	// pieceSize is the most bytes that one call reads, or writes to the page cache. Up to smallSize, they need no pooled buffer.
 	pieceSize, smallSize = 256 << 10, 4 << 10
 )
 
@@ -286,6 +287,27 @@ func (f file) WriteAt(p []byte, at int64) (int, error) {
 	return transfer(p, func(piece, own []byte, offset int64) (int, error) {
 		copy(own, piece)
 		return call(f.fs, callTicks, func() (int, error) { return f.inner.WriteAt(own, at+offset) })
+	})
+}
+
+// DirectLimits implements directio.File.
+func (f file) DirectLimits() (limits directio.Limits) {
+	if inner, ok := f.inner.(directio.File); ok {
+		limits, _ = call(f.fs, callTicks, func() (directio.Limits, error) { return inner.DirectLimits(), nil })
+	}
+	return limits
+}
+
+// WriteDirect implements directio.File. It makes one call for all of p, because a hard disk would seek between pieces.
+func (f file) WriteDirect(p []byte, at int64) error {
+	inner, ok := f.inner.(directio.File)
+	if !ok {
+		return directio.ErrRefused
+	}
+	own, release := directio.Clone(p)
+	return f.fs.do(callTicks, func() error {
+		defer release()
+		return inner.WriteDirect(own, at)
 	})
 }
 

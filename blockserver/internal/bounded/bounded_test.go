@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
+	"github.com/ashlar/ashlar/internal/disk/directio"
 )
 
 const timeout = 20 * time.Second
@@ -19,6 +20,8 @@ type stalling struct {
 	durable.FS
 	resume    chan struct{}
 	isStalled atomic.Bool
+	// written gets the bytes of each direct write.
+	written chan string
 }
 
 func (s *stalling) wait() {
@@ -47,6 +50,14 @@ func (f stallingFile) ReadAt(p []byte, at int64) (int, error) {
 	return f.File.ReadAt(p, at)
 }
 
+func (f stallingFile) DirectLimits() directio.Limits { return directio.Limits{Unit: directio.PageSize} }
+
+func (f stallingFile) WriteDirect(p []byte, _ int64) error {
+	f.disk.wait()
+	f.disk.written <- string(p)
+	return nil
+}
+
 func must[T any](value T, err error) T {
 	if err != nil {
 		panic(err)
@@ -55,7 +66,7 @@ func must[T any](value T, err error) T {
 }
 
 func openStalling(t *testing.T, doesProbeHang bool) (*FS, *stalling) {
-	disk := &stalling{FS: must(durable.OpenReal(t.TempDir())), resume: make(chan struct{})}
+	disk := &stalling{FS: must(durable.OpenReal(t.TempDir())), resume: make(chan struct{}), written: make(chan string)}
 	probe := func(durable.FS) {
 		if doesProbeHang {
 			disk.wait()
@@ -109,6 +120,26 @@ func TestHungDiskKeepsItsLockAndNoBuffer(t *testing.T) {
 		time.Sleep(timeout)
 		if _, err := disk.Lock("lock"); err != nil || f.IsStuck() || string(buffer) != "mine" {
 			t.Errorf("afterwards, the lock gives %v, and the buffer has %q", err, buffer)
+		}
+	})
+}
+
+func TestHungDirectWriteKeepsItsOwnBytes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, disk := openStalling(t, true)
+		if err := durable.WriteFile(f, "file"); err != nil {
+			t.Fatal(err)
+		}
+		file, buffer := must(f.Open("file")), []byte("first")
+		disk.isStalled.Store(true)
+		if err := file.(directio.File).WriteDirect(buffer, 0); !errors.Is(err, ErrHung) {
+			t.Errorf("the write returns %v", err)
+		}
+		copy(buffer, "other")
+		directio.Clone(buffer) // This would reuse a buffer that was released too early.
+		close(disk.resume)
+		if got := <-disk.written; got != "first" {
+			t.Errorf("the late write has %q", got)
 		}
 	})
 }

@@ -40,7 +40,7 @@ func (f *Fleet) putDirectly(l *layout, p *EncodedBlock, q putRequest, resp *fast
 			return false, nil
 		}
 		b := inprocess.Block{Hash: p.Hash, Version: q.version, PlainSize: p.Plain, Frames: p.Body, Warm: q.warm, Pass: string(l.response.GetPass())}
-		b.PageHashes = p.PageHashes
+		b.PageHashes, b.Index = p.PageHashes, &p.index
 		if b.IsPiece = q.isPiece; q.isPiece {
 			b.Form, b.Shard = p.Form, string(q.shard)
 		}

@@ -13,7 +13,7 @@
 //   - [Fleet.Prepare] asks which blocks need no upload. Many callers share one request.
 //   - [Fleet.ClaimStored] avoids uploading blocks that nodes already store although no object references them.
 //
-// One copy of a large block is warm: it stays in the page cache, and reads prefer it (warm.go).
+// One copy of a large block is warm: reads prefer it, and it stays in the page cache while such copies are read (warm.go).
 //
 // Blocks go to and from the nodes of this process without a socket (package inprocess).
 //

@@ -30,6 +30,8 @@ type EncodedBlock struct {
 	Hash  protocol.Hash
 	Plain int
 	Body  []byte
+	// Buffer is the pooled memory in which Body lies.
+	Buffer []byte
 	// PageHashes are precomputed hashes for the block's index, so that a blockserver in this process need not hash the
 	// data again. They may be nil.
 	PageHashes blockindex.Hashes
@@ -43,6 +45,8 @@ type EncodedBlock struct {
 	// check ensures that Fleet.isSound verifies the block only once; sound caches the result.
 	check sync.Once
 	sound bool
+	// index is computed by the first node in this process that needs it.
+	index blockindex.Shared
 }
 
 // IsLent reports whether a node in this process may still read Body, although nobody waits for it any more. Free must

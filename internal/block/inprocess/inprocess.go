@@ -45,6 +45,8 @@ type Block struct {
 	Frames []byte
 	// PageHashes go into the block file's index for verified range reads. Without them, the file gets no index.
 	PageHashes blockindex.Hashes
+	// Index, unless it is nil, is the same for all copies of these Frames.
+	Index *blockindex.Shared
 	// IsPiece marks the block as a shard of a stripe, like protocol.HeaderForm. But the acknowledgement includes the
 	// checksum of the compressed bytes only if Form is set, which must be the checksum of Frames.
 	IsPiece bool
@@ -52,10 +54,22 @@ type Block struct {
 	// Shard is the value of protocol.HeaderShard. If it is set, the acknowledgement always includes the checksum of the
 	// compressed bytes.
 	Shard string
-	// Warm asks the blockserver to keep the block in the page cache, like protocol.HeaderWarm.
+	// Warm asks the blockserver to favor the block in the page cache, like protocol.HeaderWarm.
 	Warm bool
 	// Pass is the client's block access token; empty if it has none.
 	Pass string
+}
+
+// FileHeaderSize is the offset of the frames in an unencrypted block file without an index.
+const FileHeaderSize = 76
+
+// FramesOffset returns the offset of the frames in the unencrypted file of a block with PageHashes. Frames that are
+// placed for it (directio.Place) reach the disk without a copy.
+func FramesOffset(plainSize int) int {
+	if plainSize < blockindex.MinBlockSize {
+		return FileHeaderSize
+	}
+	return FileHeaderSize + blockindex.Size(plainSize)
 }
 
 // Node is a blockserver in this process. Its methods are safe for concurrent use. They take no context, because a disk
