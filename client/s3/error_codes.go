@@ -129,6 +129,12 @@ var codes = map[protocol.Kind]string{
 	protocol.LayoutUnready:      "ServiceUnavailable",
 	protocol.ClaimsRefused:      "ServiceUnavailable",
 	protocol.Canceled:           "ServiceUnavailable",
+	protocol.NotLeader:          "ServiceUnavailable",
+	protocol.UnknownOutcome:     "ServiceUnavailable",
+	protocol.SessionExpired:     "ServiceUnavailable",
+	protocol.StaleRequest:       "ServiceUnavailable",
+	protocol.NotRegistered:      "ServiceUnavailable",
+	protocol.TicketRefused:      "ServiceUnavailable",
 	protocol.Unauthorized:       "AccessDenied",
 	protocol.MalformedPolicy:    "MalformedPolicy",
 	protocol.ACLsDisabled:       "AccessControlListNotSupported",
@@ -144,7 +150,11 @@ func asS3(err error) *sigv4.Error {
 		return refuse("ServiceUnavailable", protocol.AsError(err).Detail)
 	}
 	code := codes[protocol.KindOf(err)]
-	if code == "" {
+	switch {
+	case code != "":
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+		code = "ServiceUnavailable"
+	default:
 		code = "InternalError"
 	}
 	if message := faults[code]; message != "" {

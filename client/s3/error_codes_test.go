@@ -1,6 +1,8 @@
 package s3
 
 import (
+	"context"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -14,11 +16,27 @@ import (
 // lower one.
 func TestStatusOfKinds(t *testing.T) {
 	for kind, want := range map[protocol.Kind]int{
-		protocol.Unauthorized: http.StatusForbidden, protocol.TooLarge: http.StatusBadRequest, protocol.UnknownOutcome: http.StatusInternalServerError,
+		protocol.Unauthorized: http.StatusForbidden, protocol.TooLarge: http.StatusBadRequest, protocol.Internal: http.StatusInternalServerError,
 		protocol.Busy: http.StatusServiceUnavailable,
 	} {
 		if got := statuses[asS3(protocol.Errorf(kind, "x")).Code]; got != want {
 			t.Errorf("%v: status %d, not %d", kind, got, want)
+		}
+	}
+}
+
+// TestALostLeaderIsNoInternalError: these errors can reach a gateway while the metaservers have no leader, or get another.
+func TestALostLeaderIsNoInternalError(t *testing.T) {
+	all := []error{fmt.Errorf("a lookup: %w", context.DeadlineExceeded), context.Canceled}
+	for _, kind := range []protocol.Kind{
+		protocol.NotLeader, protocol.Unavailable, protocol.UnknownOutcome, protocol.Canceled, protocol.SessionExpired,
+		protocol.StaleRequest, protocol.ClaimsRefused, protocol.NotRegistered, protocol.TicketRefused,
+	} {
+		all = append(all, protocol.Errorf(kind, "x"))
+	}
+	for _, err := range all {
+		if got := statusOf(asS3(err)); got != http.StatusServiceUnavailable {
+			t.Errorf("%v: status %d", err, got)
 		}
 	}
 }
