@@ -304,7 +304,7 @@ func (l *leading) pingNodes(ctx context.Context) {
 	defer asking.Wait()
 	for {
 		l.logFailure(ctx, "ping", l.pingRound(ctx, &asking))
-		if !sleep.For(ctx, l.cfg.Timing.PingEvery) {
+		if !sleep.ToTick(ctx, l.cfg.Timing.PingEvery) {
 			return
 		}
 	}
@@ -331,10 +331,36 @@ func (l *leading) pingRound(ctx context.Context, asking *sync.WaitGroup) error {
 	return nil
 }
 
+// A ping that fails later than pausedAfter shows that this process stood still, and says nothing about the node. It is
+// repeated with a timeout that outlasts further pauses. The node counts as silent after maxPausedPings such pings.
+const (
+	pausedAfter       = DefaultPingTimeout * 5 / 4
+	pausedPingTimeout = 10 * DefaultPingTimeout
+	maxPausedPings    = 5
+)
+
+func (l *leading) sendPing(ctx context.Context, address string) (st *pb.BlockserverStatus, err error) {
+	send := func(timeout time.Duration) (*pb.BlockserverStatus, error) {
+		asked, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		return l.cfg.Ping(asked, address)
+	}
+	for range maxPausedPings {
+		began := time.Now()
+		st, err = send(DefaultPingTimeout)
+		if err == nil || time.Since(began) <= pausedAfter {
+			break
+		}
+		st, err = send(pausedPingTimeout)
+		if err == nil {
+			break
+		}
+	}
+	return st, err
+}
+
 func (l *leading) pingNode(ctx context.Context, p ping) {
-	asked, cancel := context.WithTimeout(ctx, DefaultPingTimeout)
-	defer cancel()
-	st, err := l.cfg.Ping(asked, p.address)
+	st, err := l.sendPing(ctx, p.address)
 	if ctx.Err() != nil {
 		return
 	}

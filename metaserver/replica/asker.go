@@ -156,9 +156,9 @@ func (r *rounds) askUntilResponse(ctx context.Context, a *asker, serial uint64) 
 		var said link.TermAnswer
 		var err error
 		if asked == serial {
-			said, err = conn.AwaitAnswer(r.ask)
+			said, err = conn.AwaitAnswer(r.timeoutOf(a.server.ID))
 		} else {
-			said, err = conn.Ask(r.ask)
+			said, err = conn.Ask(r.timeoutOf(a.server.ID))
 		}
 		if err == nil {
 			a.keepConn(conn)
@@ -177,7 +177,7 @@ func (r *rounds) askUntilResponse(ctx context.Context, a *asker, serial uint64) 
 }
 
 func (r *rounds) dial(ctx context.Context, a *asker) *link.TermConn {
-	ctx, cancel := context.WithTimeout(ctx, r.ask)
+	ctx, cancel := context.WithTimeout(ctx, r.timeoutOf(a.server.ID))
 	defer cancel()
 	conn, err := r.layer.DialTerm(ctx, string(a.server.ID), "")
 	if err != nil {

@@ -271,3 +271,6 @@ func (b *batcher) close(ctx context.Context) {
 		}
 	}
 }
+
+// isIdle reports whether every entry that raft was given has its outcome.
+func (b *batcher) isIdle() bool { return b.counts.finished.Load() == b.counts.entries.Load() }

@@ -15,6 +15,7 @@ func (r *Replica) fail(err error) {
 		r.failure.Store(&err)
 		r.cfg.Logger.Error("this replica has stopped responding permanently; restart the metaserver", "error", err)
 		r.endOnce.Do(func() { close(r.ended) })
+		r.cfg.elector.wakeAll()
 		go func() {
 			if port := r.port.Load(); port != nil {
 				_ = port.Close()
@@ -71,6 +72,7 @@ func (r *Replica) shutDown(ctx context.Context, courtesy bool) error {
 	r.rounds.close()
 	err := r.layer.Close()
 	r.cfg.elector.remove(r)
+	r.cfg.elector.wakeAll()
 	r.logs.ReleaseCallers()
 	err = errors.Join(err, r.stopRaft())
 	r.lead.close()

@@ -110,6 +110,10 @@ type Config struct {
 	HasJoined bool
 	// Witness is shared by the members of one machine. Without it, ViewAlone fails.
 	Witness *readonly.Witness
+	// Siblings has the ids of the members that belong to this process, even if they do not run now. BeginsTogether says
+	// that a new group is likely to get all its voters there. Both only save elections, and need OnOneMachine.
+	Siblings       []string
+	BeginsTogether bool
 	// ReadOnly opens an existing folder without writing to it. Such a replica takes no part in its group, and Open fails
 	// unless ViewAlone works.
 	ReadOnly bool
@@ -183,12 +187,17 @@ func (cfg Config) withDefaultLimits() Config {
 }
 
 // raftConfig returns raft's configuration. doc.go has the reasons for its values.
-func (cfg Config) raftConfig(id string, notify chan<- bool) (*raft.Config, error) {
+func (cfg Config) raftConfig(id string, notify chan<- bool, hasLongTimeouts bool) (*raft.Config, error) {
 	rc := raft.DefaultConfig()
 	rc.LocalID = raft.ServerID(id)
 	rc.HeartbeatTimeout = cfg.HeartbeatTimeout
 	rc.ElectionTimeout = cfg.ElectionTimeout
 	rc.LeaderLeaseTimeout = cfg.LeaderLeaseTimeout
+	if hasLongTimeouts {
+		rc.HeartbeatTimeout *= togetherFactor
+		rc.ElectionTimeout *= togetherFactor
+		rc.LeaderLeaseTimeout *= togetherFactor
+	}
 	rc.CommitTimeout = cfg.CommitTimeout
 	rc.SnapshotInterval = cfg.SnapshotInterval
 	rc.SnapshotThreshold = cfg.SnapshotThreshold

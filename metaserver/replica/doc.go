@@ -111,5 +111,6 @@
 //   - Pre-vote stays on.
 //   - The only voter of a group begins its first election at once, and later ones when it has
 //     heard no leader for one Pace (elector.go).
+//   - While all voters are in one process, the timeouts are long, and checks in memory stand in for them (together.go).
 //   - Every wait for a raft future ends when the replica stops (future.go).
 package replica

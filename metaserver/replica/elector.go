@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/ashlar/ashlar/metaserver/replica/link"
 )
 
 // InOneProcess returns the settings for a group whose members all run in one process, as in
@@ -24,8 +26,9 @@ func InOneProcess() Config {
 }
 
 // OnOneMachine returns the Config to share among the members in one process, when other members may run elsewhere. They
-// use the default election timeouts, but elect a leader without waiting for them if a majority runs in this process.
-func OnOneMachine() Config { return Config{elector: &elector{}} }
+// elect a leader without waiting for a timeout if a majority runs in this process. While all voters belong to it, a pause
+// of the process causes no election (together.go).
+func OnOneMachine() Config { return Config{elector: &elector{siblings: map[string]bool{}}} }
 
 // dueChecks is how many checks in a row must choose a member before it begins an election. A
 // check reads the members one after the other, so a single one can miss a leader that hands
@@ -35,7 +38,7 @@ const dueChecks = 3
 // soleVoterChecks is for how many consecutive checks (one Config.Pace in total) a sole voter must hear from no leader
 // before it starts an election. Its folder may be a copy from before the group grew. The real leader needs time to
 // update it; otherwise it would elect itself and commit a diverging log.
-const soleVoterChecks = 10
+const soleVoterChecks = checksPerPace
 
 // watchElection starts an election before raft's timeout, if it is already clear that there is no leader.
 func (r *Replica) watchElection() {
@@ -53,24 +56,34 @@ func (r *Replica) isElectionDue() bool {
 		return false
 	}
 	voters := votersOf(r.servers())
-	if w.chosen++; r.cfg.elector.choose(r, voters) != r {
-		w.chosen = 0
+	working, hasMutedLeader := r.cfg.elector.listWorking(r, voters)
+	needed := streak(dueChecks)
+	if hasMutedLeader {
+		needed = cutOffChecks // Its disk may only be late.
 	}
+	isChosen := w.chosen.reaches(needed, chooseWinner(working, voters) == r)
 	if w.lonely++; len(voters) != 1 || !hasServer(voters, r.id) || time.Since(node.LastContact()) < r.cfg.Pace {
 		w.lonely = 0
 	}
 	// The bootstrap begins term 1, so a group in that term has never had a leader.
 	founds := w.lonely > 0 && r.logs.Term() <= 1
-	return founds || w.lonely >= soleVoterChecks || w.chosen >= dueChecks
+	return founds || w.lonely >= soleVoterChecks || isChosen
 }
 
 // campaign makes this member a candidate, unless raft is busy or is being replaced.
-func (r *Replica) campaign() {
+func (r *Replica) campaign() { r.useTransport((*link.Transport).Campaign) }
+
+// stepDown makes this member a follower in term that knows no leader, unless raft is busy or is being replaced.
+func (r *Replica) stepDown(term uint64) {
+	r.useTransport(func(t *link.Transport) { t.StepDown(term) })
+}
+
+func (r *Replica) useTransport(use func(*link.Transport)) {
 	if !r.engine.mu.TryLock() {
 		return
 	}
 	defer r.engine.mu.Unlock()
-	r.engine.transport.Campaign()
+	use(r.engine.transport)
 }
 
 // elector tracks the members that run in one process. Like a timeout, it only decides when an election starts. A nil
@@ -78,6 +91,44 @@ func (r *Replica) campaign() {
 type elector struct {
 	mu      sync.Mutex
 	running []*Replica
+	// siblings has the ids of all members that have belonged to this process. It is nil if the timeouts are fixed.
+	siblings map[string]bool
+}
+
+func (e *elector) mayLengthenTimeouts() bool { return e != nil && e.siblings != nil }
+
+func (e *elector) addSiblings(ids ...string) {
+	if !e.mayLengthenTimeouts() {
+		return
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, id := range ids {
+		e.siblings[id] = true
+	}
+}
+
+// knows reports whether a member has belonged to this process.
+func (e *elector) knows(id string) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.siblings[id]
+}
+
+func (e *elector) listRunning() []*Replica {
+	if e == nil {
+		return nil
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return slices.Clone(e.running)
+}
+
+// wakeAll ends the rest of the members, because one of them is in trouble.
+func (e *elector) wakeAll() {
+	for _, r := range e.listRunning() {
+		r.lead.wake()
+	}
 }
 
 func (e *elector) add(r *Replica) {
@@ -98,37 +149,48 @@ func (e *elector) remove(r *Replica) {
 	e.running = slices.DeleteFunc(e.running, func(other *Replica) bool { return other == r })
 }
 
-// runs reports whether a member runs in this process.
-func (e *elector) runs(id string) bool {
-	if e == nil {
-		return false
+// find returns a member if it runs in this process, and else nil.
+func (e *elector) find(id string) *Replica {
+	for _, r := range e.listRunning() {
+		if r.id == id {
+			return r
+		}
 	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return slices.ContainsFunc(e.running, func(r *Replica) bool { return r.id == id })
+	return nil
 }
 
-// choose returns the voter of asker's cluster that would win an election. It returns nil if one
-// of them leads, or if no majority runs.
-func (e *elector) choose(asker *Replica, voters []raft.Server) *Replica {
-	if e == nil {
-		return nil
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	var all []contender
-	for _, r := range e.running {
-		if r.Cluster() != asker.Cluster() || !hasServer(voters, r.id) || r.checkHealthy() != nil {
-			continue
+func (e *elector) runs(id string) bool { return e.find(id) != nil }
+
+// listWorking returns the voters of asker's cluster that run in this process and take part in their group. It never waits
+// for a disk.
+func (e *elector) listWorking(asker *Replica, voters []raft.Server) (working []*Replica, hasMutedLeader bool) {
+	for _, r := range e.listRunning() {
+		switch {
+		case r.Cluster() != asker.Cluster() || !hasServer(voters, r.id) || r.checkHealthy() != nil:
+		case r.layer.IsMuted():
+			hasMutedLeader = hasMutedLeader || r.raftNode().State() == raft.Leader
+		default:
+			working = append(working, r)
 		}
+	}
+	return working, hasMutedLeader
+}
+
+// chooseWinner returns the working voter that would win an election. It returns nil if one of them leads, or if they are
+// no majority.
+func chooseWinner(working []*Replica, voters []raft.Server) *Replica {
+	var all []contender
+	for _, r := range working {
 		c := contender{Replica: r, state: r.raftNode().State()}
 		if c.state == raft.Leader {
 			return nil
 		}
-		c.index, c.term = r.lastEntry()
-		all = append(all, c)
+		c.index, c.term = r.logs.LastPosition()
+		if hasServer(votersOf(r.servers()), r.id) { // Otherwise it does not campaign.
+			all = append(all, c)
+		}
 	}
-	if len(all) <= len(voters)/2 {
+	if len(working) <= len(voters)/2 || len(all) == 0 {
 		return nil
 	}
 	// Among equal logs a candidate comes first, so that nobody disturbs its election.

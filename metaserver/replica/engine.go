@@ -11,15 +11,17 @@ import (
 	"github.com/ashlar/ashlar/metaserver/replica/logstore"
 )
 
-// engine is the raft instance with its transport. It is replaced if it is wedged, or when a snapshot from the leader
-// shows that the local log has diverged. The log is then deleted, but the old instance still remembers its last entry, so it would
-// vote for members that lack committed entries, and forever reject the entries after the snapshot. A new instance knows
-// only the snapshot.
+// engine is the raft instance with its transport. It is replaced if it is wedged or needs other timeouts, or when a
+// snapshot from the leader shows that the local log has diverged. The log is then deleted, but the old instance still
+// remembers its last entry, so it would vote for members that lack committed entries, and forever reject the entries
+// after the snapshot. A new instance knows only the snapshot.
 type engine struct {
 	notify chan bool
 	raft   atomic.Pointer[raft.Raft]
 	// acked records the entries that followers have acknowledged. It is kept when raft is replaced.
 	acked link.Ledger
+	// hasLongTimeouts is set while all voters are in this process (together.go).
+	hasLongTimeouts atomic.Bool
 
 	// mu guards transport, and keeps replacing and closing from running at the same time.
 	mu        sync.Mutex
@@ -33,7 +35,7 @@ func (r *Replica) raftNode() *raft.Raft { return r.engine.raft.Load() }
 
 // startRaft starts raft on the folder as it is now.
 func (r *Replica) startRaft() error {
-	rc, err := r.cfg.raftConfig(r.id, r.engine.notify)
+	rc, err := r.cfg.raftConfig(r.id, r.engine.notify, r.engine.hasLongTimeouts.Load())
 	if err != nil {
 		return err
 	}

@@ -74,8 +74,17 @@ type trackedTransport struct {
 func (t trackedTransport) AppendEntries(
 	id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
-	err := t.Transport.AppendEntries(id, target, req, resp)
+	var err error
+	if t.r.knowsAlready(id, req) {
+		*resp = raft.AppendEntriesResponse{Term: req.Term, LastLog: req.PrevLogEntry, Success: true}
+	} else {
+		err = t.Transport.AppendEntries(id, target, req, resp)
+	}
 	isHeartbeat := req.PrevLogEntry == 0 && len(req.Entries) == 0
+	for isHeartbeat && err != nil && t.r.awaitNextHeartbeat(id, req.Term) {
+		t.r.updateFollower(req.Term, id, (*catchup.Member).ResetSpeed)
+		err = t.Transport.AppendEntries(id, target, req, resp)
+	}
 	last, _ := t.r.logs.LastIndex()
 	t.r.updateFollower(req.Term, id, func(m *catchup.Member) {
 		switch {

@@ -43,14 +43,14 @@ type handovers struct {
 	term leaderTerm
 }
 
-// leaderTerm is what a leader remembers about its term.
+// leaderTerm is what a leader remembers about its term. began and advanced are values of watcher.awake.
 type leaderTerm struct {
 	succession.Leader
 	number uint64
-	began  time.Time
+	began  time.Duration
 	// committed is the commit index at the time advanced, when the group last made progress or had nothing to do.
 	committed uint64
-	advanced  time.Time
+	advanced  time.Duration
 	looked    time.Time
 }
 
@@ -69,6 +69,9 @@ func (r *Replica) ReportRefusal(why string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.refusal = why
+	if why != "" {
+		r.lead.wake()
+	}
 }
 
 // LastHandover returns when and why this member last transferred leadership, for display, and how many times it has
@@ -143,19 +146,20 @@ func (r *Replica) handOverIfUnfit(group succession.Group, hasQuorumWithSpace boo
 		*term = leaderTerm{}
 		return
 	}
+	now := time.Duration(r.watcher.awake.Load())
 	if number := node.CurrentTerm(); number != term.number {
-		*term = leaderTerm{number: number, began: time.Now(), advanced: time.Now()}
+		*term = leaderTerm{number: number, began: now, advanced: now}
 	}
 	committed := node.CommitIndex()
 	hasWaited := committed == term.committed && committed < node.LastIndex() && !r.awaitsCatchUp()
 	// After a pause of this goroutine, the entry that waits may be a new one.
 	if !hasWaited || time.Since(term.looked) > longestPause*r.cfg.ElectionTimeout {
-		term.committed, term.advanced = committed, time.Now()
+		term.committed, term.advanced = committed, now
 	}
 	term.looked = time.Now()
 	step := term.Decide(succession.View{
 		Group: group, Pace: r.cfg.Pace, ElectionTimeout: r.cfg.ElectionTimeout,
-		LedFor: time.Since(term.began), StuckFor: time.Since(term.advanced), HasQuorumWithSpace: hasQuorumWithSpace,
+		LedFor: now - term.began, StuckFor: now - term.advanced, HasQuorumWithSpace: hasQuorumWithSpace,
 	})
 	if step.Reason == succession.None {
 		return

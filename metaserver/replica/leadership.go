@@ -42,6 +42,8 @@ type leadership struct {
 	out  chan Leadership
 	stop chan struct{}
 	done chan struct{}
+	// woken cuts a long interval short.
+	woken chan struct{}
 	// moved is closed and replaced at each leadership change, to wake waiting reads.
 	mu    sync.Mutex
 	moved chan struct{}
@@ -49,7 +51,7 @@ type leadership struct {
 
 func (l *leadership) start() {
 	l.out, l.stop, l.done = make(chan Leadership, 1), make(chan struct{}), make(chan struct{})
-	l.moved = make(chan struct{})
+	l.moved, l.woken = make(chan struct{}), make(chan struct{}, 1)
 	l.now.Store(&Leadership{})
 	go l.run()
 }
@@ -83,6 +85,8 @@ func (l *leadership) run() {
 			}
 		case c := <-confirmed:
 			l.set(c)
+		case <-l.woken:
+			tick.Reset(sleep.UntilTick(l.poll))
 		case <-tick.C:
 			l.watch()
 			next := l.poll
@@ -91,6 +95,14 @@ func (l *leadership) run() {
 			}
 			tick.Reset(sleep.UntilTick(next))
 		}
+	}
+}
+
+// wake makes the next call of watch come within one poll interval.
+func (l *leadership) wake() {
+	select {
+	case l.woken <- struct{}{}:
+	default:
 	}
 }
 

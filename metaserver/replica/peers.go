@@ -199,7 +199,7 @@ func (r *Replica) SuspectLinks() {
 }
 
 func (r *Replica) askPeer(id string, p *peer) {
-	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), r.chooseTimeout(id, askTimeout))
 	defer cancel()
 	began := time.Now()
 	report, err := r.layer.AskReport(ctx, id, "")

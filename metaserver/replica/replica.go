@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -274,11 +275,12 @@ func (r *Replica) startPortAndRaft() (err error) {
 		r.layer.Mute()
 	}
 	r.engine.notify = make(chan bool, 16)
+	r.chooseFirstTimeouts()
 	if err := r.startRaft(); err != nil {
 		return err
 	}
 	r.lead = &leadership{
-		raft: r.raftNode, notify: r.engine.notify, ended: r.ended, poll: r.cfg.Pace / 10,
+		raft: r.raftNode, notify: r.engine.notify, ended: r.ended, poll: r.cfg.Pace / checksPerPace,
 		watch: r.watch, interval: r.checkInterval, onWedged: r.replaceWedgedRaft,
 	}
 	if r.cfg.ReadOnly {
@@ -287,7 +289,8 @@ func (r *Replica) startPortAndRaft() (err error) {
 	r.lead.start()
 	r.rounds = &rounds{
 		id: r.id, layer: r.layer, lead: r.lead, voters: r.servers, ownTerm: r.logs.Term,
-		limit: r.cfg.ReadTimeout, ask: r.cfg.HeartbeatTimeout, redial: r.cfg.Pace / 20,
+		limit: r.cfg.ReadTimeout, redial: r.cfg.Pace / 20,
+		timeoutOf: func(id raft.ServerID) time.Duration { return r.chooseTimeout(string(id), r.cfg.HeartbeatTimeout) },
 	}
 	r.rounds.start()
 	r.batcher = newBatcher(func(entry []byte) raft.ApplyFuture {

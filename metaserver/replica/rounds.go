@@ -27,9 +27,10 @@ type rounds struct {
 	voters func() []raft.Server
 	// ownTerm is this member's current term.
 	ownTerm func() uint64
-	// limit is the timeout of one leadership confirmation round, and ask that of one request to a voter. redial is the
-	// pause before a request is retried.
-	limit, ask, redial time.Duration
+	// limit is the timeout of one leadership confirmation round. redial is the pause before a request is retried.
+	limit, redial time.Duration
+	// timeoutOf returns the timeout of one request to a voter.
+	timeoutOf func(raft.ServerID) time.Duration
 
 	mu sync.Mutex
 	// waiting is the next leadership confirmation round, if reads are waiting for one. running is set while a round

@@ -95,6 +95,11 @@ func (r *Replica) handOver(ctx context.Context, limit time.Duration, listCandida
 			}
 		})
 		if next.ID != "" {
+			if term := r.logs.Term(); r.engine.hasLongTimeouts.Load() {
+				// Raft would refuse writes for its whole timeout if the successor hangs now.
+				giveUp := time.AfterFunc(stepDownFor*r.cfg.ElectionTimeout, func() { r.stepDown(term) })
+				defer giveUp.Stop()
+			}
 			return r.awaitChange(ctx, r.raftNode().LeadershipTransferToServer(next.ID, next.Address))
 		}
 		if time.Since(began) > limit || !sleep.For(ctx, r.cfg.CommitTimeout/5) || r.checkHealthy() != nil {

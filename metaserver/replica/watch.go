@@ -37,7 +37,16 @@ type watcher struct {
 	rest  rest
 	// chosen counts the consecutive periodic checks in which the in-process elector picked this member to start an
 	// election. lonely counts those in which it was the only voter and heard from no leader.
-	chosen, lonely int
+	chosen streak
+	lonely int
+	// These streaks belong to the rules in together.go.
+	unsuited, cutOff, campaigning streak
+
+	// checked is when the last check began. awake is the time in which checks were made, so it leaves out the pauses of
+	// this process. stalled is how much of it the current write of the log has taken.
+	checked time.Time
+	awake   atomic.Int64
+	stalled time.Duration
 
 	// formerGroup is the Raft configuration at startup. It is set only if this member's address in that configuration
 	// was unreachable, so that the address is probed again for a duplicate process.
@@ -60,13 +69,32 @@ func (r *Replica) stallLimit() time.Duration {
 }
 
 func (r *Replica) watch() {
+	r.countAwakeTime()
 	r.probeDisk()
 	r.watchDisk()
 	r.watchDamage()
 	r.watchRoom()
 	r.watchPeers()
 	r.watchMembership()
+	r.watchTimeouts()
 	r.watchElection()
+}
+
+// countAwakeTime counts at most one poll interval of a check's delay, because the delay says nothing about a disk or a leader.
+func (r *Replica) countAwakeTime() {
+	w, planned := &r.watcher, r.lead.poll
+	if w.rest.active.Load() {
+		planned = r.cfg.Pace
+	}
+	gap := time.Since(w.checked)
+	awake := min(gap, planned+r.lead.poll)
+	w.checked = time.Now()
+	w.awake.Add(int64(awake))
+	if stalled := r.logs.Stalled(); stalled < gap {
+		w.stalled = min(stalled, awake)
+	} else {
+		w.stalled += awake
+	}
 }
 
 // diskProbe tracks for how long proposals have made no progress.
@@ -87,7 +115,7 @@ func (r *Replica) probeDisk() {
 	}
 	p, finished := &r.watcher.probe, r.batcher.counts.finished.Load()
 	// A newly elected leader takes no proposals before it has applied its first entry.
-	isWaiting := finished != r.batcher.counts.entries.Load() || !r.lead.now.Load().Leader
+	isWaiting := !r.batcher.isIdle() || !r.lead.now.Load().Leader
 	switch {
 	case p.after == 0 || finished != p.finished || !isWaiting || r.raftNode().State() != raft.Leader:
 		*p = diskProbe{finished: finished, since: time.Now(), after: stallFactor * r.cfg.ElectionTimeout}
@@ -100,7 +128,7 @@ func (r *Replica) probeDisk() {
 // watchDisk closes the port while a write of the log takes too long. Otherwise raft would
 // go on sending heartbeats, and a leader that cannot write would stay leader.
 func (r *Replica) watchDisk() {
-	w, stalled := &r.watcher, r.logs.Stalled() > r.stallLimit()
+	w, stalled := &r.watcher, r.watcher.stalled > r.stallLimit()
 	switch {
 	case stalled && w.unmute == nil:
 		w.unmute = r.layer.Mute()
@@ -125,7 +153,7 @@ func (r *Replica) watchMembership() {
 		return
 	}
 	_, leader := r.raftNode().LeaderWithID()
-	silent := string(leader) != r.id && time.Since(r.raftNode().LastContact()) >= r.cfg.Pace
+	silent := string(leader) != r.id && time.Since(r.raftNode().LastContact()) >= r.cfg.Pace && !r.isLedHere(leader)
 	settled := leader != "" && !silent && (!last.isKnown() || hasServer(r.servers(), r.id))
 	joining := last.isKnown() && !hasServer(last.servers, r.id)
 	if settled || joining || time.Since(w.asked) < r.cfg.Pace || w.busy.Swap(true) {

@@ -128,7 +128,7 @@ func (l *Layer) wasCalledBy(id string) bool {
 // serveEcho fails the caller's check while this member is muted, because it then takes no part in the group.
 func (l *Layer) serveEcho(c *conn) {
 	var request [1]byte
-	if _, err := io.ReadFull(c, request[:]); err != nil || request[0] != askEcho || l.isMuted() {
+	if _, err := io.ReadFull(c, request[:]); err != nil || request[0] != askEcho || l.IsMuted() {
 		return
 	}
 	echo := make([]byte, mtuprobe.Size)

@@ -148,9 +148,17 @@ func (t *Transport) pastClosed(call func() error) error {
 
 // Campaign tells this member's own raft to begin an election now, as a leader does that hands
 // over. It does nothing while raft's main loop is busy.
-func (t *Transport) Campaign() {
+func (t *Transport) Campaign() { t.offer(&raft.TimeoutNowRequest{RPCHeader: t.header}) }
+
+// StepDown makes this member's own raft a follower in term, with a heartbeat that names no leader. A Raft member may do
+// that at any time. It does nothing if raft is in a later term, or while its main loop is busy.
+func (t *Transport) StepDown(term uint64) {
+	t.offer(&raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term})
+}
+
+func (t *Transport) offer(command any) {
 	select {
-	case t.calls <- raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: t.header}, RespChan: make(chan raft.RPCResponse, 1)}:
+	case t.calls <- raft.RPC{Command: command, RespChan: make(chan raft.RPCResponse, 1)}:
 	default:
 	}
 }

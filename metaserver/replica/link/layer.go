@@ -139,7 +139,8 @@ func (l *Layer) Mute() (unmute func()) {
 	})
 }
 
-func (l *Layer) isMuted() bool {
+// IsMuted reports whether a call of Mute is in effect.
+func (l *Layer) IsMuted() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.muted > 0
@@ -147,7 +148,7 @@ func (l *Layer) isMuted() bool {
 
 func (l *Layer) isMutedFor(role Role) bool {
 	tellsOfFullDisk := (role == RoleRoom || role == roleReport) && l.room.Load().Level == None
-	return l.isMuted() && !tellsOfFullDisk
+	return l.IsMuted() && !tellsOfFullDisk
 }
 
 func (l *Layer) openConns() []net.Conn { return slices.Collect(maps.Keys(l.conns)) }
@@ -230,7 +231,7 @@ func (l *Layer) serveConn(c *conn) {
 	role, err := l.respondToHello(c)
 	if err != nil {
 		// The leader calls a muted port many times a second, and the disk may be full. IsOpen closes without a word.
-		if !l.isMuted() && !errors.Is(err, io.EOF) {
+		if !l.IsMuted() && !errors.Is(err, io.EOF) {
 			l.cfg.Logger.Warn("raft port: caller refused", "from", c.RemoteAddr(), "error", err)
 		}
 		_ = c.Close()
@@ -415,7 +416,7 @@ func (l *Layer) dialUnchecked(ctx context.Context, addr, want string, role Role)
 	if own.IsZero() {
 		return nil, protocol.Errorf(protocol.Unavailable, "raft port: no cluster known yet")
 	}
-	if l.isMuted() {
+	if l.IsMuted() {
 		return nil, net.ErrClosed // raft retries many times a second, and each handshake would be wasted
 	}
 	raw, err := l.connect(ctx, addr)

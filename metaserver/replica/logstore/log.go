@@ -27,6 +27,16 @@ func (s *Store) LastIndex() (uint64, error) {
 	return s.last, nil
 }
 
+// LastPosition returns the last entry of the log, or that of the snapshot if the log is empty. It does not read the disk.
+func (s *Store) LastPosition() (index, term uint64) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if s.last == 0 {
+		return s.snapshot.index, s.snapshot.term
+	}
+	return s.last, s.lastTerm
+}
+
 // SetSnapshot records the index and term of the newest snapshot's last entry, for GetLog and for the check against gaps
 // in the log. A lower index than before is ignored.
 func (s *Store) SetSnapshot(index, term uint64) {

@@ -123,8 +123,6 @@ func isClosed(c <-chan struct{}) bool {
 func watch(ctx context.Context, d *disks.Disk, wait func() error, ready <-chan struct{}, check func() error) error {
 	ended := make(chan error, 1)
 	go func() { ended <- wait() }()
-	tick := time.NewTicker(checkEvery)
-	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
@@ -133,7 +131,7 @@ func watch(ctx context.Context, d *disks.Disk, wait func() error, ready <-chan s
 			return err
 		case <-ready:
 			ready = nil
-		case <-tick.C:
+		case <-time.After(sleep.UntilTick(checkEvery)):
 		}
 		if err := d.FindFailure(d.Check); err != nil {
 			return err
@@ -415,6 +413,11 @@ func (m *Machine) startMetaserver(ctx context.Context, d *disks.Disk, adjust fun
 		cfg.Beside = func(ctx context.Context, s *metaserver.Server) { backup.Run(ctx, s, every, log) }
 	}
 	cfg.Replica.ReadOnly = m.runsReadOnly(d, roleMeta)
+	record := m.disks.Record()
+	for _, e := range slices.Concat(record.Disks, record.Lost) {
+		cfg.Replica.Siblings = append(cfg.Replica.Siblings, e.Meta.ID)
+	}
+	cfg.Replica.BeginsTogether = len(record.Disks) > 1 && len(m.cfg.Join) == 0 && len(m.cfg.Peers) == 0
 	adjust(&cfg)
 	s, err := metaserver.Start(ctx, cfg)
 	if err != nil {
