@@ -95,7 +95,7 @@ func (s *Server) announce(ctx context.Context) {
 			pause = announceSoon
 		default:
 			s.readyOnce.Do(func() { close(s.ready) })
-			pause, lonely, soon = announceLate, 0, announceSoon
+			pause, lonely, soon = sleep.UntilTick(announceLate), 0, announceSoon
 			said = time.Now()
 		}
 		if asked && time.Since(said) > sayEvery && s.WhyReadOnly() == nil {

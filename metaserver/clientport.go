@@ -10,7 +10,7 @@ import (
 const (
 	// refusingLimit is how long the client port may refuse all connections before another member should lead.
 	refusingLimit = 2 * time.Second
-	// refusingEvery is the interval for checking whether the client port is refusing connections.
+	// refusingEvery is the interval for checking a client port that has begun to refuse connections.
 	refusingEvery = refusingLimit / 4
 )
 
@@ -23,7 +23,11 @@ func (s *Server) watchClientPort(ctx context.Context) {
 			why = "its client port accepts no connections, perhaps because it has run out of file descriptors (ulimit -n)"
 		}
 		s.replica.ReportRefusal(why)
-		if !sleep.ToTick(ctx, refusingEvery) {
+		every := refusingEvery
+		if s.client.RefusingFor() == 0 {
+			every = refusingLimit / 2
+		}
+		if !sleep.ToTick(ctx, every) {
 			return
 		}
 	}

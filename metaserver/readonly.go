@@ -20,8 +20,8 @@ import (
 // replica.ViewAlone decides for each read whether it is safe.
 const (
 	serviceEvery = 200 * time.Millisecond
-	// soleServiceEvery applies to the only member of a group until a write stalls. It is shorter than the times below.
-	soleServiceEvery = time.Second
+	// calmServiceEvery applies without exactly one other voter, until a write stalls. It is shorter than the times below.
+	calmServiceEvery = time.Second
 	// readAloneAfter is longer than an election.
 	readAloneAfter = 2 * time.Second
 	// refuseWritesAfter applies if no disk is known to have failed. It is longer than a hard disk takes to spin up, and
@@ -63,10 +63,11 @@ func (s *Server) currentService() service {
 func (s *Server) watchService(ctx context.Context) {
 	w := serviceWatch{s: s, led: time.Now()}
 	for {
-		s.service.Store(new(w.decide(ctx)))
+		now := w.decide(ctx)
+		s.service.Store(&now)
 		every := serviceEvery
-		if len(s.replica.Status().Members) == 1 && s.replica.Stalled() == 0 {
-			every = soleServiceEvery
+		if !now.isOneOfTwo && s.replica.Stalled() == 0 {
+			every = calmServiceEvery
 		}
 		if !sleep.ToTick(ctx, every) {
 			return

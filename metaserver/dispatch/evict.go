@@ -123,7 +123,7 @@ func planCrowding(open []state.SessionInfo) []state.SessionInfo {
 // makeRoom ends idle sessions while more than evictionThreshold are open.
 func (l *leading) makeRoom(ctx context.Context) {
 	var seen map[protocol.ID]idle
-	for sleep.For(ctx, evictionInterval) {
+	for sleep.ToTick(ctx, evictionInterval) {
 		count := 0
 		err := l.readUnlessRolledBack(ctx, func(r state.Reader) error {
 			cluster, err := state.ClusterRow(r)

@@ -187,6 +187,7 @@ func pebbleOptions(cfg PebbleConfig, cache *pebble.Cache, h *health) *pebble.Opt
 			DataCorruption:  h.noteCorruption,
 		},
 	}
+	o.Experimental.CompactionScheduler = &scheduler{}
 	o.BlockPropertyCollectors = append(o.BlockPropertyCollectors, newFileIDCollector)
 	o.Experimental.SpanPolicyFunc, o.L0CompactionFileThreshold = splitBeforeInline, maxFlushedFiles
 	for i := range o.Levels {

@@ -225,7 +225,7 @@ type Change struct{ working, returned, replacements []*folder }
 // AwaitChange returns as soon as another opening is due, or nil when ctx is done. mayClose reports whether the cluster
 // can do without reading from a failed disk.
 func (s *Set) AwaitChange(ctx context.Context, open *store.Store, mayClose func(context.Context, protocol.ID) bool) *Change {
-	for sleep.For(ctx, lookEvery) {
+	for sleep.ToTick(ctx, lookEvery) {
 		var working []*folder
 		var failed []protocol.ID
 		for _, d := range open.Disks() {

@@ -110,7 +110,7 @@ func (w *Watcher) Watch(ctx context.Context, g Gauge) {
 	defer w.slow.Store(0)
 	for {
 		ended, begun := w.ended.Load(), w.begun.Load()
-		if !sleep.For(ctx, 2*measurePause) {
+		if !sleep.ToTick(ctx, 2*measurePause) {
 			return
 		}
 		if begun > ended && w.ended.Load() == ended { // An operation hangs, so it cannot tell that it is late.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -41,14 +42,7 @@ func New(cfg Config) *Loop { return &Loop{cfg: cfg} }
 
 // Run starts a round at every tick until ctx ends.
 func (l *Loop) Run(ctx context.Context) {
-	tick := time.NewTicker(l.cfg.Every)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for sleep.ToTick(ctx, l.cfg.Every) {
 		if err := l.runRound(ctx); err != nil && ctx.Err() == nil && protocol.KindOf(err) != protocol.NotLeader {
 			l.cfg.Logger.Warn("background work failed; will try again", "step", "health of nodes", "error", err)
 		}

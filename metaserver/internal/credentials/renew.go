@@ -48,7 +48,7 @@ func (k *Keeper) Renew(ctx context.Context) {
 				issued, rest = time.Now(), min(2*rest, maxAlone)
 			}
 		}
-		if !sleep.OrWake(ctx, min(saved.LookEvery(), aloneEvery), k.changed) {
+		if !sleep.OrWake(ctx, sleep.UntilTick(min(saved.LookEvery(), aloneEvery)), k.changed) {
 			return
 		}
 	}

@@ -15,7 +15,7 @@ import (
 func (m *Machine) keepDisks(ctx context.Context) {
 	said := map[string]string{}
 	vacancies := map[string]*vacancy{}
-	for sleep.For(ctx, checkEvery) {
+	for sleep.ToTick(ctx, checkEvery) {
 		for _, d := range m.disks.All() {
 			m.noteResponse(d)
 			if !m.isFailing(d) {

@@ -154,7 +154,7 @@ func (m *Machine) runOrServeReads(ctx context.Context, d *disks.Disk, role strin
 		attempt, restart := context.WithCancel(ctx)
 		// Nobody waits for this goroutine, because the disk may hang.
 		go func() {
-			for sleep.For(attempt, checkEvery) {
+			for sleep.ToTick(attempt, checkEvery) {
 				if m.needsReadOnly(d, role) != isReadOnly {
 					restart()
 				}

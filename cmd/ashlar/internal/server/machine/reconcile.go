@@ -61,7 +61,7 @@ func (m *Machine) keepUp(ctx context.Context) {
 		} else if !isClosed(m.ready) {
 			pause = lastPause
 		}
-		if !sleep.For(ctx, pause) {
+		if !sleep.ToTick(ctx, pause) {
 			return
 		}
 	}

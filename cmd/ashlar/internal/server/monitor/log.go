@@ -30,7 +30,7 @@ func (m *Monitor) KeepLogging(ctx context.Context) {
 	var logged map[string]time.Time
 	lastLed := time.Now()
 	lastDiagnosed := time.Now().Add(-diagnoseEvery)
-	for sleep.For(ctx, lookEvery) {
+	for sleep.ToTick(ctx, lookEvery) {
 		group := m.server.FindGroup()
 		state := m.server.ReadState()
 		lacksLeader := group != nil && group.LeaderID == ""
