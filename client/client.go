@@ -106,7 +106,7 @@ type Config struct {
 	// MetaserversChanged is called, from a goroutine of the client, when the result of
 	// Client.Metaservers has changed. The client asks at least once a minute. nil means no call.
 	MetaserversChanged func(addresses []string)
-	// Direct has blockservers in this process, which the client reaches without a socket. Only `ashlar server` sets it.
+	// Direct has the servers in this process, which the client reaches without a socket. Only `ashlar server` sets it.
 	Direct *inprocess.Table
 	// WrapConn gets each new TCP connection to a server, before TLS begins, and returns the one to use.
 	// It is called from any goroutine. Unless the result is a syscall.Conn, the client cannot see that a
@@ -197,7 +197,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	}
 	var group *meta.Group
 	relays := relay.NewPaths(func(string) []string { return group.Endpoints() }, cfg.Logger)
-	wire.Relays = relays
+	wire.Relays, wire.Pairs = relays, cfg.Direct.Pairs()
 	transport := rpc.NewClient(wire)
 	group, err = meta.NewGroup(meta.Config{
 		Caller: transport, Batch: true, Endpoints: cfg.Endpoints, MaxSessions: cfg.MaxSessions, AttemptTimeout: cfg.AttemptTimeout,
@@ -229,7 +229,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 		c.maxInline = protocol.MaxInlineSize
 	}
 	wire.Cluster, wire.Servers, wire.Key = transport.Cluster(), trust.Block, access.Key{}
-	wire.Relays = nil
+	wire.Relays, wire.Pairs = nil, nil
 	c.probes = rpc.NewClient(wire)
 	wire.Relays = relay.NewPaths(c.findBlockRelays, cfg.Logger)
 	context.AfterFunc(c.life, wire.Relays.Close)

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/network/connpair"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/internal/gc"
@@ -154,6 +155,8 @@ type Config struct {
 	Beside func(ctx context.Context, s *Server)
 	// SharedDisk, if it is set, describes the disk that this server shares with a node. It must not block.
 	SharedDisk func() *pb.SharedDisk
+	// Pairs lets clients in this process reach the client port without a socket. Only `ashlar server` sets it.
+	Pairs *connpair.Table
 	// OnReady, if it is set, is called by [Run] when [Server.Ready] is closed.
 	OnReady func()
 	// Timing holds the intervals and timeouts of the leader's background work.

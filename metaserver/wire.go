@@ -49,7 +49,7 @@ func (s *Server) wire() {
 	s.client = rpc.NewServer(rpc.ServerConfig{
 		Name: "metaserver", Cluster: s.Cluster, Generation: s.generation, Logger: s.cfg.Logger,
 		MaxBody: protocol.MaxMetaRequest, Concurrency: s.cfg.Concurrency, MaxConnsPerAddress: s.cfg.ConnsPerAddress,
-		Trust: s.cfg.trust, Roles: api.Roles, Refused: &s.refused.client, MayRelay: s.mayRelay,
+		Trust: s.cfg.trust, Roles: api.Roles, Refused: &s.refused.client, MayRelay: s.mayRelay, Pairs: s.cfg.Pairs,
 		FindKey: func(ctx context.Context, shown rpc.KeyShown) (any, trust.Roles, error) {
 			return s.api.FindKey(ctx, shown)
 		},

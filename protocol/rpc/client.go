@@ -16,6 +16,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/internal/network/clientaddress"
+	"github.com/ashlar/ashlar/internal/network/connpair"
 	"github.com/ashlar/ashlar/internal/network/relay"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -49,6 +50,8 @@ type ClientConfig struct {
 	// Relays, if it is set, lets calls go through a metaserver while the direct path to their server fails. Only
 	// Ashlar's own clients set it.
 	Relays *relay.Paths
+	// Pairs has the connections of the servers in this process, which get POST requests without the socket. It may be nil.
+	Pairs *connpair.Table
 }
 
 // Client sends requests to any number of servers of one cluster. It is safe for
@@ -212,7 +215,11 @@ func (c *Client) exchangeWithRetry(ctx context.Context, h *host, req *fasthttp.R
 		}
 		cn.authorize(req)
 		reused := cn.used
-		err = cn.exchange(ctx, end.at, req, resp, c.cfg.MaxAnswer)
+		if cn.pair != nil && req.Header.IsPost() && !streams {
+			err = cn.exchangeInProcess(ctx, end.at, req, resp)
+		} else {
+			err = cn.exchange(ctx, end.at, req, resp, c.cfg.MaxAnswer)
+		}
 		sent, received := cn.sent, cn.received
 		h.release(cn, err == nil && !req.ConnectionClose() && !resp.ConnectionClose())
 		switch {

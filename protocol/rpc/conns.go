@@ -18,6 +18,8 @@ const tooManyConns = "HTTP/1.1 429 Too Many Requests\r\nConnection: close\r\nCon
 func (s *Server) trackConn(conn net.Conn, state fasthttp.ConnState) {
 	switch c := conn.(*serverConn); state {
 	case fasthttp.StateNew:
+		c.server = s
+		s.cfg.Pairs.Add(c)
 		if !s.conns.Add(c.limited) {
 			_ = conn.SetWriteDeadline(time.Now().Add(time.Second))
 			_, _ = conn.Write([]byte(tooManyConns))
@@ -26,6 +28,8 @@ func (s *Server) trackConn(conn net.Conn, state fasthttp.ConnState) {
 	case fasthttp.StateIdle:
 		c.limited.Wait()
 	case fasthttp.StateClosed, fasthttp.StateHijacked:
+		c.isClosed.Store(true)
+		s.cfg.Pairs.Remove(c)
 		s.conns.Remove(c.limited)
 	}
 }

@@ -16,6 +16,7 @@
 // The time limit for the work itself starts when the body is complete.
 //
 // A client with ClientConfig.Relays reaches a server through a metaserver while the direct path fails (tunnel.go).
+// One with ClientConfig.Pairs calls a server of its own process without the socket (inprocess.go).
 //
 // Invariants; their tests have the same names:
 //

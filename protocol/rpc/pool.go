@@ -119,11 +119,19 @@ func (h *host) takeIdle() *conn {
 		h.idle = h.idle[:n-1]
 		h.mu.Unlock()
 		rested := time.Since(cn.since)
-		if rested < MaxIdle && (rested < staleAfter || isOpenAndSilent(cn.Conn)) {
+		if rested < MaxIdle && cn.seemsOpen(rested) {
 			return cn
 		}
 		_ = cn.Close()
 	}
+}
+
+// seemsOpen reports whether an idle connection is worth a try.
+func (c *conn) seemsOpen(rested time.Duration) bool {
+	if c.pair != nil {
+		return !c.pair.isClosed.Load()
+	}
+	return rested < staleAfter || isOpenAndSilent(c.Conn)
 }
 
 func (h *host) dial(ctx context.Context, end deadline) (*conn, error) {
@@ -148,6 +156,9 @@ func (h *host) dial(ctx context.Context, end deadline) (*conn, error) {
 // release frees the slot and keeps cn if it can be used again.
 func (h *host) release(cn *conn, keep bool) {
 	if keep = keep && cn.isReusable(); keep {
+		if !cn.used && !cn.isRelayed {
+			cn.pair, _ = h.client.cfg.Pairs.FindOtherEnd(cn).(*serverConn)
+		}
 		cn.used = true
 		cn.since = time.Now()
 		keep = h.keepIdle(cn)
@@ -239,6 +250,12 @@ type conn struct {
 	authorization string
 	// unlink, if set, detaches the connection from its path.
 	unlink func() bool
+	// isRelayed: the other end of the socket is a relay, and not the server.
+	isRelayed bool
+	// pair is the server's end, if that is in this process. It is set after the first response. inProcess holds the
+	// server's copy of a request, and its response.
+	pair      *serverConn
+	inProcess *fasthttp.RequestCtx
 
 	// used is set once the connection has carried a response. since is when it became idle.
 	used  bool

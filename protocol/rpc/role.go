@@ -126,6 +126,7 @@ func (c *Client) connect(ctx context.Context, addr, via string, roles trust.Role
 		return nil, err
 	}
 	cn := newConn(nc)
+	cn.isRelayed = via != ""
 	cn.authorization, err = c.authorize(nc)
 	if err != nil {
 		_ = nc.Close()

@@ -27,6 +27,8 @@ type exchange struct {
 	server *Server
 	http   *fasthttp.RequestCtx
 	id     string
+	// isInProcess: the request came by a function call, so none of its bytes are on the connection.
+	isInProcess bool
 	// path and query are the raw parts of the target.
 	path, query []byte
 	// body is nil if there is none or if it was read before the handler ran.
@@ -52,10 +54,11 @@ type exchange struct {
 type exchangeKey struct{}
 
 // serve is fasthttp's handler. It runs for every request that could be read.
-func (s *Server) serve(ctx *fasthttp.RequestCtx) {
+func (s *Server) serve(ctx *fasthttp.RequestCtx) { s.serveExchange(&exchange{server: s, http: ctx}) }
+
+func (s *Server) serveExchange(x *exchange) {
 	s.requests.Add(1)
-	x := exchange{server: s, http: ctx}
-	if conn, ok := ctx.Conn().(*serverConn); ok {
+	if conn, ok := x.http.Conn().(*serverConn); ok {
 		conn.limited.Begin()
 	}
 	defer x.dropUnreadBody()
@@ -169,6 +172,9 @@ func (x *exchange) checkRequest() (*route, error) {
 // and chunks, a transfer coding other than chunked, a folded header, or a line that does
 // not end in CRLF. fasthttp accepts all of them.
 func (x *exchange) checkFraming() error {
+	if x.isInProcess {
+		return nil
+	}
 	host, length, chunks, plain := false, false, 0, false
 	for raw := x.http.Request.Header.RawHeaders(); len(raw) > 0; {
 		i := bytes.IndexByte(raw, '\n')

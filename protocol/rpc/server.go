@@ -17,6 +17,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/logging/loglimit"
 	"github.com/ashlar/ashlar/internal/logging/trace"
+	"github.com/ashlar/ashlar/internal/network/connpair"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -59,6 +60,8 @@ type ServerConfig struct {
 	Refused *trust.Refusals
 	// MayRelay reports whether the caller of ctx's request may have a tunnel to addr. If it is nil, nobody may.
 	MayRelay func(ctx context.Context, addr string) bool
+	// Pairs gets the server's connections, so that clients in this process find them. It may be nil.
+	Pairs *connpair.Table
 }
 
 // Stats are a Server's counts since its start.
@@ -108,6 +111,8 @@ type Server struct {
 	mu        sync.Mutex
 	stopped   bool
 	listeners []net.Listener
+	// inProcess counts the requests that came by a function call. It grows only under mu, and not once stopped is set.
+	inProcess sync.WaitGroup
 }
 
 // NewServer returns a server that does not listen yet.
@@ -229,6 +234,9 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	if errors.Is(err, net.ErrClosed) {
 		// The listeners were already closed above.
 		err = nil
+	}
+	if err == nil && s.cfg.Pairs != nil {
+		err = s.awaitInProcess(ctx)
 	}
 	s.cut()
 	s.conns.CloseAll()

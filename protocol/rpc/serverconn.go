@@ -3,6 +3,7 @@ package rpc
 import (
 	"errors"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
@@ -25,6 +26,10 @@ type serverConn struct {
 	limited *connlimit.Conn
 	// writeBy is the write deadline, extended by Write.
 	writeBy time.Time
+
+	// server and isClosed are for a client in the same process.
+	server   *Server
+	isClosed atomic.Bool
 }
 
 func newServerConn(conn net.Conn) *serverConn {

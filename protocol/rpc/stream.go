@@ -126,7 +126,7 @@ func (x *exchange) giveBack(reserved int64) {
 // for the next request.
 func (x *exchange) dropUnreadBody() {
 	switch {
-	case x.body == nil || x.body.ended:
+	case x.body == nil || x.body.ended || x.isInProcess:
 	case x.refused:
 		x.http.Response.SkipBody = x.http.IsHead()
 		respondAndDrain(x.http)

@@ -120,7 +120,7 @@ func (x *exchange) serveRelayed() error {
 	inner := newServerConn(s.cfg.Trust.Accept(outer, s.cfg.Refused))
 	s.trackConn(inner, fasthttp.StateNew)
 	_ = s.http.ServeConn(inner)
-	s.conns.Remove(inner.limited)
+	s.trackConn(inner, fasthttp.StateClosed)
 	return nil
 }
 

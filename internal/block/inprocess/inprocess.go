@@ -19,6 +19,7 @@ import (
 	"sync"
 
 	"github.com/ashlar/ashlar/internal/block/blockindex"
+	"github.com/ashlar/ashlar/internal/network/connpair"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -108,6 +109,15 @@ func Await(ctx context.Context, call func() ([]byte, error)) (body []byte, done 
 type Table struct {
 	mu    sync.RWMutex
 	nodes map[string]Node
+	pairs connpair.Table
+}
+
+// Pairs returns the connections of the process's metaservers; nil if t is nil.
+func (t *Table) Pairs() *connpair.Table {
+	if t == nil {
+		return nil
+	}
+	return &t.pairs
 }
 
 // Add makes n the node at an address. n must be comparable.

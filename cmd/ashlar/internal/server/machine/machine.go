@@ -75,7 +75,7 @@ type Machine struct {
 	maintenance singleflight.Group
 
 	blockToken sharedToken
-	// local lists the running blockservers, so that the machine's client can call them in-process.
+	// local lists the running servers, so that the machine's client can call them in-process.
 	local inprocess.Table
 
 	mu sync.Mutex

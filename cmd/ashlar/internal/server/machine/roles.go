@@ -401,7 +401,7 @@ func (m *Machine) startMetaserver(ctx context.Context, d *disks.Disk, adjust fun
 	n, log := m.disks.Entry(d).Meta.Number-1, m.roleLogger(d)
 	cfg := metaserver.Config{
 		Dir: d.File(disks.MetaFolder), Machine: m.Name(), Join: m.adminAddresses(), Keys: m.disks.RoleKeys(d), DisksAreEncrypted: m.cfg.DisksAreEncrypted,
-		ClientListen: m.cfg.listenAddress(ports.Client + n), ClientAdvertise: m.cfg.address(ports.Client + n),
+		ClientListen: m.cfg.listenAddress(ports.Client + n), ClientAdvertise: m.cfg.address(ports.Client + n), Pairs: m.local.Pairs(),
 		RaftListen: m.cfg.listenAddress(ports.Raft + n), RaftAdvertise: m.cfg.address(ports.Raft + n),
 		AdminListen: m.cfg.listenAddress(ports.Admin + n), AdminAdvertise: m.cfg.address(ports.Admin + n),
 		MinIOAccess: m.cfg.MinIOAccess, NoMinIOAccess: m.cfg.NoMinIOAccess,
