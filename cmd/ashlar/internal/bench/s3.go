@@ -42,10 +42,12 @@ type Endpoint struct {
 	TLS           *tls.Config
 	// Bucket names an existing bucket. If it is empty, the run creates a bucket, and deletes it at the end.
 	Bucket string
+	// SignsBodies adds the SHA-256 of each body to its signature, as the AWS CLI and minio-go do without HTTPS.
+	SignsBodies bool
 }
 
-// s3Store is the benchmark's S3 client. Like most clients over HTTPS, it signs headers but not bodies. It never
-// retries.
+// s3Store is the benchmark's S3 client. Like most clients over HTTPS, it signs headers but not bodies, unless
+// Endpoint.SignsBodies is set. It never retries.
 type s3Store struct {
 	client s3test.Client
 	bucket string
@@ -65,7 +67,7 @@ func newS3Store(e Endpoint) (*s3Store, error) {
 	}
 	return &s3Store{
 		bucket: cmp.Or(e.Bucket, sdkBucket+"-"+hex.EncodeToString(securerandom.Bytes(8))),
-		client: s3test.Client{Endpoint: u.Scheme + "://" + u.Host, Key: e.Key, Token: e.Token, Region: e.Region, Unsigned: true, HTTP: &http.Client{
+		client: s3test.Client{Endpoint: u.Scheme + "://" + u.Host, Key: e.Key, Token: e.Token, Region: e.Region, Unsigned: !e.SignsBodies, HTTP: &http.Client{
 			Transport: &http.Transport{
 				Proxy: http.ProxyFromEnvironment, TLSClientConfig: e.TLS, MaxIdleConnsPerHost: MaxConcurrency, DisableCompression: true,
 			},

@@ -154,7 +154,7 @@ func (s *Spawned) CheckComplete(ctx context.Context, blockservers int, copies ui
 			up++
 		}
 	}
-	if voters < servers || up < blockservers || status.GetRedundancy() < copies {
+	if voters < min(servers, blockservers) || up < blockservers || status.GetRedundancy() < copies {
 		return fmt.Errorf("%d voters, %d blockservers and %d copies of each block so far", voters, up, status.GetRedundancy())
 	}
 	return nil

@@ -56,6 +56,7 @@ type plan struct {
 	minioIP net.IP
 	// compression is a setting of Ashlar's buckets, or empty for the default of each store.
 	compression string
+	signsBodies bool
 	// mounts has a folder for each drive. If it is empty, all drives are in Dir.
 	mounts []string
 	// programs has the path of each program that a store needs.
@@ -87,6 +88,7 @@ func parsePlan(args []string, log io.Writer) (*plan, error) {
 	flags.StringVar(&p.Dir, "dir", os.TempDir(), "`folder` on the disk to measure")
 	flags.StringSliceVar(&p.mounts, "mounts", nil, "`folders` on separate disks, one for each drive of MinIO and of ashlar server")
 	flags.BoolVar(&p.Compressible, "compressible", false, "store text instead of random bytes")
+	flags.BoolVar(&p.signsBodies, "signed", false, "sign the bodies, as the AWS CLI and minio-go do without HTTPS")
 	flags.StringVar(&p.compression, "compression", "", "`setting` of Ashlar's bucket: off, fast or better; the last two turn on MinIO's too")
 	if err := flags.Parse(args); err != nil {
 		return nil, err
@@ -262,6 +264,7 @@ func (t *table) measureStore(ctx context.Context, s store, o bench.Options, each
 	if o.S3, err = s.open(ctx, l); err != nil {
 		return report, err
 	}
+	o.S3.SignsBodies = t.signsBodies
 	if s.codesWrites() || s.isAshlar() && t.compression != "" {
 		c, err := l.setUpBucket(ctx, s)
 		if err != nil {

@@ -23,7 +23,7 @@ import (
 
 const (
 	bucket = "table"
-	// parityShards is M of every code K+M, so all stores survive the loss of two drives.
+	// parityShards is M of every code K+M, so all stores with several drives survive the loss of two drives.
 	parityShards = 2
 )
 
@@ -48,6 +48,8 @@ var stores = []store{
 	{"server", "`ashlar server`", "ashlar", []string{"minio1"}, startServer, 4, false},
 	{"server2+2", "`ashlar server`", "ashlar", []string{"minio1"}, startServer, 4, true},
 	{"minio1", "MinIO, 1 process", "minio", nil, startMinIOAlone, 4, false},
+	{"server1", "`ashlar server`, 1 folder", "ashlar", []string{"minio1x1"}, startServer, 1, false},
+	{"minio1x1", "MinIO, 1 folder", "minio", nil, startMinIOAlone, 1, false},
 	{"ashlar4+2", "Ashlar, 10 processes", "ashlar", []string{"minio6"}, startCluster, 6, true},
 	{"minio6", "MinIO, 6 processes", "minio", nil, startMinIOCluster, 6, true},
 	{"server4+2", "`ashlar server`", "ashlar", []string{"minio1x6"}, startServer, 6, true},
@@ -60,7 +62,7 @@ func (s store) codesWrites() bool { return s.isAshlar() && s.onlyLarge }
 
 // code returns the erasure code with which the store writes large objects, or "".
 func (s store) code() string {
-	if !s.codesWrites() && s.program != "minio" {
+	if hasParity := s.program == "minio" && s.drives > parityShards; !s.codesWrites() && !hasParity {
 		return ""
 	}
 	return fmt.Sprintf("%d+%d", s.drives-parityShards, parityShards)
@@ -167,7 +169,7 @@ func startServer(ctx context.Context, l *launch) error {
 	login := filepath.Join(disks[0], "login.pem")
 	l.cluster = &bench.Spawned{Endpoints: []string{loopback(base)}, Client: trust.Files{Cert: login, Key: login, CA: login}}
 	return l.Await(ctx, func(ctx context.Context) error {
-		return l.cluster.CheckComplete(ctx, l.drives, protocol.DefaultRedundancy)
+		return l.cluster.CheckComplete(ctx, l.drives, uint32(min(l.drives, protocol.DefaultRedundancy)))
 	})
 }
 
@@ -215,8 +217,10 @@ func startMinIO(ctx context.Context, l *launch, processes int) error {
 		l.address = addresses[0]
 	}
 	l.Env = append(l.Env, "MINIO_ROOT_USER="+l.key.ID, "MINIO_ROOT_PASSWORD="+l.key.Secret, "MINIO_UPDATE=off", "MINIO_BROWSER=off",
-		"MINIO_STORAGE_CLASS_STANDARD=EC:"+strconv.Itoa(parityShards),
 		"MINIO_CI_CD=1") // Without it, MinIO refuses folders on the disk of the system.
+	if l.drives > parityShards {
+		l.Env = append(l.Env, "MINIO_STORAGE_CLASS_STANDARD=EC:"+strconv.Itoa(parityShards))
+	}
 	if l.compression != "" && l.compression != "off" {
 		l.Env = append(l.Env, "MINIO_COMPRESSION_ENABLE=on", "MINIO_COMPRESSION_MIME_TYPES=*")
 	}

@@ -29,9 +29,9 @@ type row struct {
 	title string
 	// figures are shown side by side in each cell.
 	figures []figure
-	// isRate marks a throughput row, which also shows ratios between stores. ofAshlar marks a row that is empty for
-	// other stores.
-	isRate, ofAshlar bool
+	// isRate and isCPU mark the rows of throughput and of CPU time, which also show ratios between stores. ofAshlar
+	// marks a row that is empty for other stores.
+	isRate, isCPU, ofAshlar bool
 	// isPeak rows have the highest figure of the rounds, and not the median.
 	isPeak bool
 }
@@ -81,15 +81,18 @@ func listRows(o bench.Options, disk float64) (rows []row) {
 	for _, op := range []string{bench.OpList, bench.OpDelete} {
 		addRate(op+" "+humanize.Comma(int64(o.Objects))+" objects", op, 0, one)
 	}
+	const cpu, written = "servers' CPU s per GB", "bytes to disk per byte"
 	addCost := func(unit, op string, size int, field func(bench.Result) float64) {
 		name, workers := strings.ToUpper(op)+" "+formatSize(size), o.Concurrency
 		if op == bench.OpMultipart {
 			name, workers = "multipart upload", one
 		}
-		add(op, row{title: name + ", " + unit, figures: figuresOf(op, size, workers, field)})
+		add(op, row{title: name + ", " + unit, figures: figuresOf(op, size, workers, field), isCPU: unit == cpu})
 	}
-	const cpu, written = "servers' CPU s per GB", "bytes to disk per byte"
 	largest, cpuOf := slices.Max(o.Sizes), func(r bench.Result) float64 { return r.ServerCPUPerGB }
+	if largest != bench.MixSize && slices.Contains(o.Sizes, bench.MixSize) {
+		addCost(cpu, bench.OpPut, bench.MixSize, cpuOf)
+	}
 	addCost(cpu, bench.OpPut, largest, cpuOf)
 	addCost(cpu, bench.OpMultipart, o.LargeSize, cpuOf)
 	addCost(cpu, bench.OpGet, largest, cpuOf)
@@ -200,7 +203,7 @@ func (t *table) formatTable(corner string, stores []store, rows []row) string {
 			if !r.ofAshlar || s.isAshlar() {
 				cell = formatCell(t.listFigures(r, s.name), formatFigure)
 			}
-			if r.isRate && len(rivals) > 0 {
+			if r.isRate && len(rivals) > 0 || r.isCPU && len(rivals) == 1 {
 				ratio = formatCell(t.listRatios(r, s, rivals), func(x float64) string { return fmt.Sprintf("%.2f", x) })
 			}
 			figures, ratios = append(figures, cell), append(ratios, ratio)
