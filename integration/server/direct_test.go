@@ -6,14 +6,17 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"io"
 	"net/http"
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/ashlar/ashlar/client/s3/s3test"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/security/securerandom"
 )
 
@@ -46,6 +49,34 @@ func TestTheGatewayReachesItsDiskWithoutASocket(t *testing.T) {
 		if countDirectRequests(t, login, address) == before {
 			t.Errorf("%s: all %d blocks went through a socket", q.Method, blocks)
 		}
+	}
+}
+
+// A long name would be in every lookup that the process writes to a socket, and is not in the response to a HEAD.
+func TestTheGatewayReachesItsMetaserverWithoutASocket(t *testing.T) {
+	tier.NeedLinux(t, "/proc")
+	t.Parallel()
+	const requests, nameLength = 500, 1000
+	m := NewMachine(t, ashlar, nil)
+	started := m.Start("a")
+	c := m.S3(started, started.Key())
+	NewLoad(t, c)
+	path := "/" + loadBucket + "/" + strings.Repeat("n", nameLength)
+	_, err := send(t.Context(), c, s3test.Request{Method: http.MethodPut, Path: path})
+	must(t, err)
+	countWritten := func() int {
+		found := regexp.MustCompile(`wchar: (\d+)`).FindStringSubmatch(readFile(t, fmt.Sprintf("/proc/%d/io", m.PID())))
+		n, err := strconv.Atoi(found[1])
+		must(t, err)
+		return n
+	}
+	before := countWritten()
+	for range requests {
+		_, err := send(t.Context(), c, s3test.Request{Method: http.MethodHead, Path: path})
+		must(t, err)
+	}
+	if each := (countWritten() - before) / requests; each >= nameLength {
+		t.Errorf("the server has written %d bytes for each HEAD", each)
 	}
 }
 
