@@ -264,7 +264,8 @@ screenshots: ## the pictures of the console in the README and the manual
 vuln: ## known vulnerabilities in what we build
 	$(GO) run $(GOVULNCHECK) ./...
 
-generate: ## protobuf code from the .proto files (needs protoc)
+generate: ## the assembly for MD5, and protobuf code from the .proto files (needs protoc)
+	$(GO) run ./client/s3/internal/md5lanes/gen >client/s3/internal/md5lanes/compress_amd64.s
 	$(GO) build -o $(BIN)/ google.golang.org/protobuf/cmd/protoc-gen-go github.com/planetscale/vtprotobuf/cmd/protoc-gen-go-vtproto
 	$(PROTOC) -I protocol/pb protocol/pb/*.proto
 	$(PROTOC) -I protocol/pb -I metaserver/state/record metaserver/state/record/*.proto

@@ -33,7 +33,7 @@ func (q *request) readBucketConfiguration() (tags client.Tags, err error) {
 	if err != nil || body.Size == 0 {
 		return tags, err
 	}
-	src, err := newContent(body, q.http.Header)
+	src, err := q.newContent(body, q.http.Header)
 	if err == nil {
 		err = decodeXML(src, &wanted)
 	}

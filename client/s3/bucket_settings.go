@@ -29,7 +29,7 @@ func (q *request) decodeSetting(v any) (sent bool, err error) {
 	case body.Size > maxSettingXML:
 		return false, refuse("MalformedXML", fmt.Sprintf("the XML must not be larger than %d bytes", maxSettingXML))
 	}
-	src, err := newContent(body, q.http.Header)
+	src, err := q.newContent(body, q.http.Header)
 	if err == nil {
 		err = decodeXML(src, v)
 	}

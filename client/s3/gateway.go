@@ -15,6 +15,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/legacy"
+	"github.com/ashlar/ashlar/client/s3/internal/md5lanes"
 	"github.com/ashlar/ashlar/client/s3/internal/recent"
 	"github.com/ashlar/ashlar/internal/logging/load"
 	"github.com/ashlar/ashlar/internal/logging/loglimit"
@@ -108,9 +109,11 @@ type Gateway struct {
 	tickets    *tickets
 	privileges privilegesCache
 	admission  *admission
-	limiter    *ratelimit.Limiter
-	prober     prober
-	selfCheck  selfCheck
+	// lanes computes the MD5 of uploads.
+	lanes     *md5lanes.Lanes
+	limiter   *ratelimit.Limiter
+	prober    prober
+	selfCheck selfCheck
 	// watches is the context of all event streams. EndWatches cancels it.
 	watches    context.Context
 	endWatches context.CancelFunc
@@ -163,6 +166,7 @@ func newGateway(cfg Config) *Gateway {
 		cfg: cfg, client: cfg.Client, tickets: newTickets(cfg), createsRows: cfg.Client.CreatesRows,
 		rules: recent.New[knownRules](cfg.Now),
 		rows:  recent.New[client.Bucket](cfg.Now), old: legacy.New(cfg.Client, cfg.Now), admission: newAdmission(cfg),
+		lanes: md5lanes.New(min(cfg.MaxMemory/laneShare, maxLaneMemory), cfg.Logger),
 	}
 }
 

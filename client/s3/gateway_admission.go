@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3/internal/md5lanes"
 	"github.com/ashlar/ashlar/internal/logging/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -26,6 +27,10 @@ const (
 	// fairness is how much of a memory or request limit one client may use, as a multiple of what remains free. So a
 	// single busy client gets seven eighths.
 	fairness = 7
+	// To fill the vector lanes of MD5, all uploads together may queue more than they are charged for: Config.MaxMemory
+	// divided by laneShare, and at most maxLaneMemory.
+	laneShare     = 16
+	maxLaneMemory = 64 << 20
 )
 
 // The memory that a request is charged, in KiB.
@@ -36,7 +41,7 @@ const (
 	// listCost is the memory charged for a request that buffers up to 1000 object names, or one block.
 	listCost = 1 << 10
 	// uploadCost is the memory charged for an upload: two blocks, and the buffers queued for MD5 hashing.
-	uploadCost = 3 << 10
+	uploadCost = (2*protocol.DefaultBlockSize + md5lanes.StreamMemory) >> 10
 )
 
 // admission divides Config.MaxMemory into budgets. Slow clients can prolong transfers indefinitely, so transfers have a

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"slices"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3/internal/md5lanes"
 	"github.com/ashlar/ashlar/internal/backup/carry"
 	"github.com/ashlar/ashlar/internal/backup/importrecord"
 	"github.com/ashlar/ashlar/internal/minio/moving"
@@ -190,13 +192,14 @@ func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 	usage := sync.OnceValue(func() remote.Usage { return online.Usage(ctx) })
 	advice := m.findGatewayAdvice(ctx)
 	limit := bwlimit.New(m.BytesPerSecond)
+	lanes := md5lanes.New(min(int64(m.Parallel)*md5lanes.StreamMemory, maxLaneMemory), slog.Default())
 	for _, place := range places {
 		place.Into = cmp.Or(place.Into, place.Bucket)
 		if m.Move != nil && !m.OnlySettings && !m.Move.IsMoving(place.Into) {
 			continue
 		}
 		b := &bucketImport{
-			Import: m, place: place, store: store, online: online, advice: advice, limit: limit, usage: usage, webhooks: webhooks,
+			Import: m, place: place, store: store, online: online, advice: advice, limit: limit, usage: usage, webhooks: webhooks, lanes: lanes,
 			progress: ImportProgress{Bucket: place.Into}, warned: map[string]bool{}, failed: map[string]bool{},
 		}
 		b.clusterEncrypts, b.previewed = status.GetEncryptionRequired(), map[*carry.BucketProperty][]byte{}
@@ -234,6 +237,8 @@ type bucketImport struct {
 	advice *gatewayAdvice
 	limit  *bwlimit.Limiter
 	usage  func() remote.Usage
+	// lanes verifies the ETags of an online source.
+	lanes *md5lanes.Lanes
 	// names counts the names that the source has listed, and goneNames the imported ones that it has deleted.
 	names, goneNames atomic.Int64
 	// unchanged counts the versions whose tags and lock the listing shows unchanged. doubtsListing is set once the source

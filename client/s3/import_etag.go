@@ -12,6 +12,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3/internal/md5lanes"
 	"github.com/ashlar/ashlar/internal/backup/carry"
 	"github.com/ashlar/ashlar/internal/s3/remote"
 )
@@ -60,7 +61,9 @@ type contentProof struct {
 	// etag is the ETag to verify against. It is empty if the source's ETag cannot be an MD5, or if the object's part
 	// sizes are unknown.
 	etag string
-	md5  hash.Hash
+	// md5 is that of the current part. It comes from lanes, and is nil if etag is empty.
+	md5   *md5lanes.Stream
+	lanes *md5lanes.Lanes
 	// sizes has the remaining bytes of the incomplete parts, and partSums the MD5s of the complete ones.
 	sizes    []int64
 	partSums []string
@@ -71,13 +74,14 @@ type contentProof struct {
 	bySource bool
 }
 
-func newContentProof(etag string, parts *partTable, sum *checksum) *contentProof {
-	p := &contentProof{whole: xxh3.New128(), md5: md5.New()}
+func newContentProof(lanes *md5lanes.Lanes, etag string, size int64, parts *partTable, sum *checksum) *contentProof {
+	p := &contentProof{whole: xxh3.New128(), lanes: lanes}
 	digits, _, isJoined := strings.Cut(etag, "-")
 	if raw, err := hex.DecodeString(digits); err == nil && len(raw) == md5.Size && isJoined == (parts != nil) {
 		p.etag = strings.ToLower(etag)
+		p.md5 = lanes.NewStream(size)
 	}
-	if parts != nil {
+	if parts != nil && p.etag != "" {
 		p.sizes = parts.sizes()
 		p.addToParts(nil)
 	}
@@ -92,7 +96,7 @@ func (p *contentProof) Write(b []byte) (int, error) {
 		p.hash.Write(b)
 	}
 	if p.etag != "" {
-		p.md5.Write(p.addToParts(b))
+		_, _ = p.md5.Write(p.addToParts(b))
 	}
 	return len(b), nil
 }
@@ -100,9 +104,9 @@ func (p *contentProof) Write(b []byte) (int, error) {
 // addToParts finishes the MD5 of each multipart part that ends within b, and returns the rest of b.
 func (p *contentProof) addToParts(b []byte) []byte {
 	for len(p.sizes) > 0 && p.sizes[0] <= int64(len(b)) {
-		p.md5.Write(b[:p.sizes[0]])
-		b, p.sizes, p.partSums = b[p.sizes[0]:], p.sizes[1:], append(p.partSums, hex.EncodeToString(p.md5.Sum(nil)))
-		p.md5.Reset()
+		_, _ = p.md5.Write(b[:p.sizes[0]])
+		b, p.sizes, p.partSums = b[p.sizes[0]:], p.sizes[1:], append(p.partSums, hex.EncodeToString(p.md5.Sum()))
+		p.md5 = p.lanes.NewStream(-1)
 	}
 	if len(p.sizes) > 0 {
 		p.sizes[0] -= int64(len(b))
@@ -122,7 +126,7 @@ func (p *contentProof) holds() bool {
 	case p.partSums != nil:
 		return joinETags(p.partSums) == p.etag
 	}
-	return hex.EncodeToString(p.md5.Sum(nil)) == p.etag
+	return p.etag != "" && hex.EncodeToString(p.md5.Sum()) == p.etag
 }
 
 // fails reports a mismatch. It is not the opposite of holds: some content has neither a usable ETag nor a checksum.

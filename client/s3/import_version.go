@@ -153,7 +153,7 @@ func (b *bucketImport) sendVersion(
 	if b.online == nil { // The reader of MinIO's folders checks every ETag that is made from the content.
 		etag = ""
 	}
-	proof := newContentProof(etag, parts, storedChecksum(client.Object{UserMetadata: metadata}))
+	proof := newContentProof(b.lanes, etag, v.Size, parts, storedChecksum(client.Object{UserMetadata: metadata}))
 	proof.bySource = src.IsProven
 	opts = append(opts, client.WithContentType(headers.contentType), client.WithSizeHint(v.Size), client.WithFinalMetadata(func() (map[string]string, error) {
 		if proof.fails() && !bytes.Equal(proof.whole.Sum(nil), last) {

@@ -206,7 +206,7 @@ func TestGateway(t *testing.T) {
 		"Copies": testCopies, "Multipart": testMultipart, "CompleteTwice": testCompleteTwice, "AbortTwice": testAbortTwice, "MultipartRefusals": testMultipartRefusals, "MultipartChecksums": testMultipartChecksums,
 		"PartCopies": testPartCopies, "UploadLists": testUploadLists, "AbandonedUploads": testAbandonedUploads,
 		"Owners": testOwners, "NewOwner": testNewOwner, "ControlCharacters": testControlCharacters, "IfNoneMatch": testIfNoneMatch, "ACLs": testACLs, "Tags": testTags, "CORS": testCORS, "Attributes": testAttributes, "Forms": testForms, "Requests of programs": testProgramRequests,
-		"DeleteBatches": testDeleteBatches,
+		"DeleteBatches": testDeleteBatches, "ConcurrentETags": testConcurrentETags,
 
 		"DroppedElements": testDroppedElements, "DroppedFields": testDroppedFields, "Spelling": testSpelling,
 		"BucketInHost": testBucketInHost, "RepeatedParameter": testRepeatedParameter, "DeleteBySize": testDeleteBySize, "EmptyLists": testEmptyLists,

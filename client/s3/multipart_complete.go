@@ -47,7 +47,7 @@ func (q *request) completeUpload() error {
 	if sum := q.http.Header.Get("Content-Md5"); sum != "" {
 		h.Set("Content-Md5", sum)
 	}
-	src, err := newContent(body, h)
+	src, err := q.newContent(body, h)
 	if err != nil {
 		return err
 	}

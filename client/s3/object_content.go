@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/ashlar/ashlar/client/s3/internal/md5lanes"
 	"github.com/ashlar/ashlar/internal/s3/sigv4"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -18,7 +19,7 @@ import (
 // the client.
 type content struct {
 	body *sigv4.Body
-	md5  backgroundHash
+	md5  *md5lanes.Stream
 	// wantMD5 comes from Content-MD5; nil means that there was none.
 	wantMD5 []byte
 	// sum is the checksum of the client; its value is empty until the trailer has come.
@@ -33,11 +34,11 @@ func (q *request) openContent() (*content, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newContent(body, q.http.Header)
+	return q.newContent(body, q.http.Header)
 }
 
-func newContent(body *sigv4.Body, h http.Header) (*content, error) {
-	c := &content{body: body, md5: backgroundHash{hash: md5.New()}}
+func (q *request) newContent(body *sigv4.Body, h http.Header) (*content, error) {
+	c := &content{body: body, md5: q.gateway.lanes.NewStream(body.Size)}
 	if _, sent := h["Content-Md5"]; sent {
 		text, err := h.Get("Content-Md5"), error(nil)
 		if c.wantMD5, err = base64.StdEncoding.DecodeString(text); err != nil || len(c.wantMD5) != md5.Size {
@@ -76,12 +77,12 @@ func newContent(body *sigv4.Body, h http.Header) (*content, error) {
 
 func (c *content) Read(p []byte) (int, error) {
 	n, err := c.body.Read(p)
-	c.md5.write(p[:n])
+	_, _ = c.md5.Write(p[:n])
 	if c.hash != nil {
 		c.hash.Write(p[:n])
 	}
 	if err == io.EOF {
-		c.md5.flush()
+		c.md5.Flush()
 		if wrong := c.check(); wrong != nil {
 			return n, wrong
 		}
@@ -90,7 +91,7 @@ func (c *content) Read(p []byte) (int, error) {
 }
 
 func (c *content) check() error {
-	if c.wantMD5 != nil && !bytes.Equal(c.md5.sum(), c.wantMD5) {
+	if c.wantMD5 != nil && !bytes.Equal(c.md5.Sum(), c.wantMD5) {
 		return refuse("BadDigest", "the content does not have the MD5 that Content-MD5 says")
 	}
 	if c.sum == nil {
@@ -107,14 +108,14 @@ func (c *content) check() error {
 
 func (c *content) computeSum() []byte {
 	if c.hash == nil {
-		return c.md5.sum()
+		return c.md5.Sum()
 	}
 	return c.hash.Sum(nil)
 }
 
 // metadata returns the ETag and the checksum, which are known only after the last byte.
 func (c *content) metadata() (map[string]string, error) {
-	out := map[string]string{keyETag: hex.EncodeToString(c.md5.sum()), protocol.GatewayMark: ""}
+	out := map[string]string{keyETag: hex.EncodeToString(c.md5.Sum()), protocol.GatewayMark: ""}
 	if c.sum != nil {
 		out[c.sum.algorithm.key] = c.sum.value
 	}

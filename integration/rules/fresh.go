@@ -56,6 +56,19 @@ func Generate(root, bin, out string) error {
 	return nil
 }
 
+// GenerateAssembly runs the generator of the assembly for MD5 in the tree at root, and writes into out.
+func GenerateAssembly(root, out string) error {
+	const dir = "client/s3/internal/md5lanes"
+	text, err := RunGo(root, "run", "./"+dir+"/gen")
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Join(out, dir), 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(out, dir, "compress_amd64.s"), []byte(text), 0o644)
+}
+
 // CheckFresh compares the generated files below fresh with those below root. It ignores
 // the line with protoc's version, which differs between machines.
 func CheckFresh(root, fresh string) ([]Finding, error) {

@@ -278,6 +278,18 @@ func TestFresh(t *testing.T) {
 	checkClean(t, found)
 }
 
+func TestFreshAssembly(t *testing.T) {
+	fresh := t.TempDir()
+	if err := GenerateAssembly(root, fresh); err != nil {
+		t.Fatal(err)
+	}
+	found, err := CheckFresh(root, fresh)
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkClean(t, found)
+}
+
 func TestFreshReportsStaleCode(t *testing.T) {
 	at, fresh := t.TempDir(), t.TempDir()
 	for name, pair := range map[string][2]string{
