@@ -196,7 +196,7 @@ func (b *bucketImport) readAndReport(ctx context.Context, v remote.Version, subr
 }
 
 func decodeImported(text []byte, out any) ([]droppedElement, error) {
-	check, err := decodeKnownXML(bytes.NewReader(text), out, maxXML, maxXMLElements)
+	check, err := decodeKnownXML(bytes.NewReader(text), out, maxXML, maxXMLElements, false)
 	if err != nil {
 		return nil, asInvalid(err)
 	}

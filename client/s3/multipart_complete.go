@@ -51,7 +51,7 @@ func (q *request) completeUpload() error {
 	if err != nil {
 		return err
 	}
-	wanted, err := decodeParts(src)
+	wanted, err := q.decodeParts(src)
 	if err != nil {
 		return err
 	}

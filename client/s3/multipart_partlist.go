@@ -63,9 +63,9 @@ func (w wantedPart) hashSums(value func(algorithm int) string) [16]byte {
 type completeRequest struct{ Part partList }
 
 // decodeParts reads the body of a request that completes an upload.
-func decodeParts(src io.Reader) ([]wantedPart, error) {
+func (q *request) decodeParts(src io.Reader) ([]wantedPart, error) {
 	var request completeRequest
-	if err := decodeXMLUpTo(src, &request, maxCompleteXML, maxCompleteElements); err != nil {
+	if err := q.decodeInDialect(src, &request, maxCompleteXML, maxCompleteElements); err != nil {
 		return nil, err
 	}
 	if len(request.Part) == 0 {

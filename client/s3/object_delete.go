@@ -111,9 +111,8 @@ func (q *request) deleteObject() error {
 }
 
 type deleteRequest struct {
-	XMLName xml.Name `xml:"Delete"`
-	Quiet   bool
-	Object  wantedObjects
+	Quiet  bool
+	Object wantedObjects
 }
 
 type wantedObject struct {
@@ -195,7 +194,7 @@ func (q *request) deleteObjects() error {
 		return err
 	}
 	var wanted deleteRequest
-	if err := decodeXMLUpTo(src, &wanted, maxDeleteXML, maxXMLElements); err != nil {
+	if err := q.decodeInDialect(src, &wanted, maxDeleteXML, maxXMLElements); err != nil {
 		return err
 	}
 	if len(wanted.Object) == 0 {

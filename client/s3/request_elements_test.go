@@ -62,6 +62,28 @@ func testOlderRoots(_ *testing.T, w *world) {
 	w.hasHeaders(w.must(200, "HEAD", "/roots/a", ""), "X-Amz-Object-Lock-Legal-Hold", "ON", "X-Amz-Object-Lock-Mode", "GOVERNANCE")
 }
 
+// testXMLOfMinIO has what a real MinIO takes. MinIO's SDK for .NET has sent the root DeleteObject.
+func testXMLOfMinIO(_ *testing.T, plain, minio *granted) {
+	const declaration = `<?xml version="1.0" encoding="utf-16"?>`
+	minio.must(200, "PUT", "/minio-xml", declaration+"<CreateBucketConfiguration/>")
+	minio.refusesWith("MalformedXML", "PUT", "/minio-xml-2", "<Other/>")
+	id := minio.beginUpload("/minio-xml/ü")
+	parts := strings.ReplaceAll(completion(minio.putPart("/minio-xml/ü", id, 1, "part")), "CompleteMultipartUpload", "Other")
+	plain.refusesWith("MalformedXML", "POST", "/minio-xml/ü?uploadId="+id, parts)
+	minio.refusesWith("MalformedXML", "POST", "/minio-xml?delete", parts)
+	minio.must(200, "POST", "/minio-xml/ü?uploadId="+id, declaration+parts)
+
+	other := strings.ReplaceAll(deletionOf("ü"), "Delete", "Other")
+	plain.refusesWith("MalformedXML", "POST", "/minio-xml?delete", other)
+	minio.refusesWith("MalformedXML", "POST", "/minio-xml?delete", `<?xml version="1.0" encoding="ISO-8859-1"?>`+deletionOf("\xfc"))
+	minio.hasContent("/minio-xml/ü", "part")
+	for _, body := range []string{strings.ReplaceAll(deletionOf("ü"), "Delete", "DeleteObject"), other, declaration + deletionOf("ü")} {
+		minio.must(200, "PUT", "/minio-xml/ü", "content")
+		minio.must(200, "POST", "/minio-xml?delete", body)
+		minio.must(404, "GET", "/minio-xml/ü", "")
+	}
+}
+
 // testDroppedFields: a form does not lose a guarantee that is in the wrong place.
 func testDroppedFields(_ *testing.T, w *world) {
 	w = w.openBucket("fields")

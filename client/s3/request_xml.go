@@ -22,22 +22,36 @@ const (
 )
 
 // decodeXML decodes src into v. It refuses a body that is not the document of v, or has more than v can hold.
-func decodeXML(src io.Reader, v any) error { return decodeXMLUpTo(src, v, maxXML, maxXMLElements) }
-
-func decodeXMLUpTo(src io.Reader, v any, bytes int64, elements int) error {
-	check, err := decodeKnownXML(src, v, bytes, elements)
+func decodeXML(src io.Reader, v any) error {
+	check, err := decodeKnownXML(src, v, maxXML, maxXMLElements, false)
 	if err != nil {
 		return err
 	}
 	return check.refusal()
 }
 
+// decodeInDialect is decodeXML for CreateBucket, DeleteObjects and CompleteMultipartUpload. MinIO reads these as UTF-8
+// whatever they declare, and the last two under any root element. That is safe, because no other document has their items.
+func (q *request) decodeInDialect(src io.Reader, v any, bytes int64, elements int) error {
+	check, err := decodeKnownXML(src, v, bytes, elements, q.isLikeMinIO)
+	if err != nil {
+		return err
+	}
+	if q.isLikeMinIO {
+		check.rootWord = ""
+	}
+	return check.refusal()
+}
+
 // decodeKnownXML decodes what v can hold, and returns what else the document has. It reads to EOF, because the body's
 // signature and checksums are verified only then.
-func decodeKnownXML(src io.Reader, v any, bytes int64, elements int) (*elementCheck, error) {
+func decodeKnownXML(src io.Reader, v any, bytes int64, elements int, ignoresEncoding bool) (*elementCheck, error) {
 	limited := &io.LimitedReader{R: src, N: bytes}
 	tokens := &boundedTokens{src: limited, room: maxXMLRun, maxElements: elements, check: newElementCheck(v)}
 	tokens.raw = xml.NewDecoder(tokens)
+	if ignoresEncoding {
+		tokens.raw.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil }
+	}
 	d := xml.NewTokenDecoder(tokens)
 	err := d.Decode(v)
 	for err == nil {
