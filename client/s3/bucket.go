@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/xml"
 	"errors"
@@ -35,7 +36,7 @@ func (q *request) readBucketConfiguration() (tags client.Tags, err error) {
 	}
 	src, err := q.newContent(body, q.http.Header)
 	if err == nil {
-		err = decodeXML(src, &wanted)
+		err = q.decodeInDialect(src, &wanted, maxXML, maxXMLElements)
 	}
 	if err != nil {
 		return tags, err
@@ -95,11 +96,10 @@ func (q *request) createBucket() error {
 		return err
 	}
 	if b.State != client.BucketAbsent {
-		return q.refuseExisting(b)
-	}
-	if err = q.gateway.createBucket(q.ctx(), b, settings); errors.Is(err, client.ErrBucketExists) {
+		err = q.createAgain(b, settings)
+	} else if err = q.gateway.createBucket(q.ctx(), b, settings); errors.Is(err, client.ErrBucketExists) {
 		if b, err = q.gateway.describeBucket(q.ctx(), q.bucket); err == nil {
-			err = q.refuseExisting(b)
+			err = q.createAgain(b, settings)
 		}
 	}
 	if err != nil {
@@ -110,15 +110,60 @@ func (q *request) createBucket() error {
 	return nil
 }
 
-// refuseExisting responds to a client that wants to make a bucket a second time.
-func (q *request) refuseExisting(b client.Bucket) error {
+// createAgain handles the creation of a bucket that exists. As in S3's region us-east-1, the owner may retry it. Unlike
+// there, a retry succeeds only if a first request would have had the same result, so it changes no ACL and no lock.
+func (q *request) createAgain(b client.Bucket, wanted client.BucketChange) error {
 	switch {
 	case b.State == client.BucketAbsent:
 		return refuse("OperationAborted", "the bucket was made and deleted while this request ran; try again")
 	case ownerOfBucket(b) != q.caller():
 		return refuse("BucketAlreadyExists", "somebody else has a bucket with this name; choose another name")
 	}
-	return refuse("BucketAlreadyOwnedByYou", "the bucket exists already")
+	// The legacy format stores a bucket before its settings, so those of the first request may still be on their way.
+	isOrdinary := isCreated(b) && b.Shows == client.SnapshotRef{} && b.UnfinishedFork == client.UnfinishedFork{}
+	if q.isLikeMinIO || !isOrdinary {
+		return refuse("BucketAlreadyOwnedByYou", "the bucket exists already")
+	}
+	current, err := q.gateway.describeBucket(q.ctx(), q.bucket, creationSettings...)
+	switch {
+	case err != nil:
+		return err
+	case current.Created != b.Created:
+		return refuse("OperationAborted", "the bucket was deleted while this request ran; try again")
+	case !hasSettings(current, wanted):
+		return refuse("BucketAlreadyOwnedByYou", "the bucket exists already, and its ACL, ownership, tags or object lock differ from the request's")
+	}
+	usage, err := q.gateway.client.Usage(q.ctx(), q.bucket)
+	switch {
+	case errors.Is(err, client.ErrUnauthorized): // Metaservers of 0.8 require the right to list.
+		return refuse("BucketAlreadyOwnedByYou", "the bucket exists already")
+	case err != nil:
+		return err
+	case !isEmpty(usage):
+		return refuse("BucketAlreadyOwnedByYou", "the bucket exists already, and has objects, versions or multipart uploads")
+	}
+	// The first request may have failed before this step.
+	return q.gateway.deleteSlashRecord(asGateway(q.ctx()), b.Name, b.Created)
+}
+
+// creationSettings are the kinds of settings that CreateBucket can ask for.
+var creationSettings = []pb.SettingKind{pb.SettingKind_SETTING_KIND_TAGS, pb.SettingKind_SETTING_KIND_OWNERSHIP, pb.SettingKind_SETTING_KIND_ACL}
+
+// hasSettings reports whether b has exactly what readNewBucket has returned.
+func hasSettings(b client.Bucket, wanted client.BucketChange) bool {
+	for _, kind := range creationSettings {
+		stored, _ := b.Setting(kind)
+		asked, _ := client.Bucket{Settings: wanted.Settings}.Setting(kind)
+		if !bytes.Equal(stored.Value, asked.Value) {
+			return false
+		}
+	}
+	return b.ObjectLock == wanted.ObjectLock
+}
+
+// isEmpty ignores the trash, which S3 clients cannot see, and which a new bucket may inherit from a deleted one.
+func isEmpty(u client.Usage) bool {
+	return !u.Counting && u.Total == u.Trash && u.DeleteMarkers == 0
 }
 
 func (q *request) headBucket() error {

@@ -83,7 +83,7 @@ func testBusy(t *testing.T, w *world) {
 	if code := <-first; code != 200 {
 		t.Errorf("the first request: %d", code)
 	}
-	if got := put(strings.NewReader("<CreateBucketConfiguration/>")); got.Code != 409 {
+	if got := put(strings.NewReader("<CreateBucketConfiguration/>")); got.Code != 200 {
 		t.Errorf("a request after it: %d %s", got.Code, got.Body)
 	}
 }
@@ -262,8 +262,8 @@ func testBuckets(t *testing.T, w *world) {
 	if got := w.do("GET", "/buckets-1?lifecycle&withUpdatedAt=true", ""); got.code() != "NoSuchLifecycleConfiguration" {
 		t.Errorf("lifecycle, as mc asks for it: %s", got.body)
 	}
-	if got := w.do("PUT", "/buckets-1", ""); got.code() != "BucketAlreadyOwnedByYou" {
-		t.Errorf("again: %s", got.body)
+	if got := w.do("PUT", "/buckets-1", ""); (got.code() == "BucketAlreadyOwnedByYou") != w.oldWay {
+		t.Errorf("again: %d %s", got.status, got.body)
 	}
 	// A bucket that an SDK has made by its first object is a bucket like others.
 	if _, err := w.c.Put(t.Context(), "buckets-2", "name", strings.NewReader("x")); err != nil {

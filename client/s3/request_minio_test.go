@@ -27,6 +27,8 @@ func TestLikeMinIO(t *testing.T) {
 		"PrefixWithSlash": testPrefixWithSlash, "OldFolders": testOldFolders, "FolderInTwoForms": testFolderInTwoForms,
 		"ChangedFlags": testChangedFlags, "RuleOfDeletedBucket": testRuleOfDeletedBucket, "StoredIsListed": testStoredIsListed,
 		"PoliciesOnOldFolders": testPoliciesOnOldFolders,
+
+		"XMLOfMinIO": testXMLOfMinIO, "RepeatedCreation": testRepeatedCreation, "SimultaneousCreations": testSimultaneousCreations,
 	}) {
 		t.Run(name, func(t *testing.T) {
 			plain, minio := shared.in(t), shared.in(t)

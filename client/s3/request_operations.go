@@ -81,8 +81,8 @@ var operations = []operation{
 	// Buckets and listings.
 	{name: "ListBuckets", at: route{http.MethodGet, service, ""}, effects: effects{MayReveal: access.Buckets}, run: (*request).listBuckets},
 	{
-		name: "CreateBucket", at: route{http.MethodPut, bucket, ""}, effects: effects{Changes: access.Buckets, MayChange: access.Settings},
-		verb: Write, headers: []string{lockEnabledHeader}, run: (*request).createBucket,
+		name: "CreateBucket", at: route{http.MethodPut, bucket, ""}, verb: Write, headers: []string{lockEnabledHeader}, run: (*request).createBucket,
+		effects: effects{MayReveal: access.Settings, Changes: access.Buckets, MayChange: access.Settings},
 	},
 	{name: "HeadBucket", at: route{http.MethodHead, bucket, ""}, effects: readsSettings, verb: Find, need: readBucket, run: (*request).headBucket},
 	{name: "DeleteBucket", at: route{http.MethodDelete, bucket, ""}, effects: effects{Changes: access.Buckets}, verb: Delete, run: (*request).deleteBucket},

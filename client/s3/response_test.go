@@ -148,8 +148,8 @@ func testErrorDetails(_ *testing.T, w *world) {
 	w.has(w.must(404, "PUT", "/missing/a", "", "X-Amz-Copy-Source", "missing/b"), "<Key>b</Key>")
 	w.has(w.must(404, "PUT", "/missing/a", "", "X-Amz-Copy-Source", "missing-too/b"), "<BucketName>missing-too</BucketName>")
 	w.has(w.must(404, "GET", "/missing/a?uploadId=gone", ""), "<UploadId>gone</UploadId>")
-	w.has(w.must(409, "PUT", "/missing", ""), "<BucketName>missing</BucketName>")
 	w.check(w.c.Put(w.t.Context(), "missing", "sdk", strings.NewReader(""), client.WithUserMetadata(map[string]string{"no header": "x"})))
+	w.has(w.must(409, "PUT", "/missing", ""), "<BucketName>missing</BucketName>")
 	w.hasHeaders(w.must(200, "HEAD", "/missing/sdk", ""), "X-Amz-Missing-Meta", "1")
 	for _, lock := range []string{"legal-hold", "retention"} {
 		w.has(w.must(400, "GET", "/missing/sdk?"+lock, ""), "<Code>InvalidRequest<")

@@ -37,12 +37,17 @@ func TestDeclaredBucket(t *testing.T) {
 	claim := manifests["BucketClaim/"+access.Claim].Spec
 	buckets := s.newDriver(manifests["BucketClass/"+claim.BucketClass])
 	keys := s.newDriver(manifests["BucketAccessClass/"+access.AccessClass])
-	buckets.callS3(http.MethodPut, bucket, http.StatusOK)
-	buckets.callS3(http.MethodPut, otherBucket, http.StatusOK)
+	// The sidecar repeats a call whenever it fails to record the result in Kubernetes.
+	for range 2 {
+		buckets.callS3(http.MethodPut, bucket, http.StatusOK)
+		buckets.callS3(http.MethodPut, otherBucket, http.StatusOK)
+	}
 
 	s.run("kubectl create namespace " + s.namespace + "-app")
 	kubectl := "kubectl --namespace " + s.namespace + "-app "
 	s.run(kubectl + "create secret generic " + access.Secret + " --from-literal 'BucketInfo=" + keys.grant(user, bucket) + "'")
+	// A second grant ends at its first call, as with AWS. The key in the Secret must stay valid.
+	keys.expectRefusal("CreateUser", user, "EntityAlreadyExists")
 	s.awaitOutput(kubectl+"get serviceaccount/default", "")
 	s.run(kubectl + "create --filename - <<'END'\n" + strings.ReplaceAll(findBlock(t, "exec gallery"), "IMAGE", "localhost/gallery:1") + "END")
 	defer s.run(kubectl + "delete pod/gallery --grace-period 1 --wait=false")
@@ -71,6 +76,8 @@ func TestDeclaredBucket(t *testing.T) {
 
 	t.Log("a deleted access revokes the key, and a deleted claim deletes no object")
 	keys.revoke(user, bucket)
+	// The driver takes this code, and NoSuchBucket below, for success.
+	keys.expectRefusal("GetUser", user, "NoSuchEntity")
 	expect("PUT - /cat hiss", " 403$")
 	s.awaitOutput(send+"GET - /cat", "InvalidAccessKeyId")
 	buckets.callS3(http.MethodDelete, bucket, http.StatusConflict)
@@ -79,6 +86,7 @@ func TestDeclaredBucket(t *testing.T) {
 	}
 	s.run(s.ashlar("rm " + bucket + "/cat"))
 	buckets.callS3(http.MethodDelete, bucket, http.StatusNoContent)
+	buckets.callS3(http.MethodDelete, bucket, http.StatusNotFound)
 }
 
 // manifest has the fields by which the resources of COSI refer to each other and to Secrets.
@@ -144,14 +152,26 @@ type iamResult struct {
 	Listed []string `xml:"ListAccessKeysResult>AccessKeyMetadata>member>AccessKeyId"`
 }
 
-func (d *driver) callIAM(action, user string, more url.Values) (result iamResult) {
-	d.s.t.Helper()
+// makeCommand returns a curl that calls the IAM API.
+func (d *driver) makeCommand(action, user string, more url.Values) string {
 	form := url.Values{"Action": {action}, "Version": {"2010-05-08"}, "UserName": {user}}
 	maps.Copy(form, more)
-	response := d.s.run(fmt.Sprintf("curl --silent --show-error --fail-with-body --connect-to ::%s --aws-sigv4 aws:amz:%s:iam --user %s:%s --data '%s' %s/",
-		d.address, d.region, d.key.ID, d.key.Secret, form.Encode(), d.endpoint))
+	return fmt.Sprintf("curl --silent --show-error --connect-to ::%s --aws-sigv4 aws:amz:%s:iam --user %s:%s --data '%s' %s/",
+		d.address, d.region, d.key.ID, d.key.Secret, form.Encode(), d.endpoint)
+}
+
+func (d *driver) callIAM(action, user string, more url.Values) (result iamResult) {
+	d.s.t.Helper()
+	response := d.s.run(d.makeCommand(action, user, more) + " --fail-with-body")
 	check(d.s.t, xml.Unmarshal([]byte(response), &result))
 	return result
+}
+
+func (d *driver) expectRefusal(action, user, code string) {
+	d.s.t.Helper()
+	if response := d.s.run(d.makeCommand(action, user, nil)); !strings.Contains(response, "<Code>"+code+"</Code>") {
+		d.s.t.Errorf("a repeated %s gets %s, want %s", action, response, code)
+	}
 }
 
 func (d *driver) createKey(user, bucket string) s3.OneKey {

@@ -100,6 +100,14 @@ func needsOfBucketGet(d *decider, action access.Action, q *pb.BucketGetRequest) 
 	return onBucket(d, action, q)
 }
 
+// needsOfUsageGet lets a gateway see whether a bucket is still empty when its owner repeats CreateBucket.
+func needsOfUsageGet(d *decider, action access.Action, q *pb.UsageRequest) error {
+	if s := d.caller.serves; s.Action == access.CreateBucket && s.Bucket == q.GetBucket() {
+		action = s.Action
+	}
+	return onBucket(d, action, q)
+}
+
 // needsOfBucketCreate authorizes a bucket creation as if the caller already owned the bucket. The caller becomes the
 // owner unless the request names one.
 func needsOfBucketCreate(d *decider, action access.Action, q *pb.BucketCreateRequest) error {

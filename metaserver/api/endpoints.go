@@ -74,7 +74,7 @@ var endpoints = []endpoint{
 	forClients(protocol.PathBucketAdopt, (*API).bucketAdopt, access.PutBucketACL, effects{Changes: access.Settings}, needsOfBucketAdopt),
 	forClients(protocol.PathUndelete, (*API).undelete, access.PutObject,
 		effects{Changes: access.Content | access.Buckets}, needsOfUndelete, checkUndeleteCondition),
-	forClients(protocol.PathUsageGet, (*API).usageGet, access.ListBucket, effects{Reveals: access.Settings}, onBucket),
+	forClients(protocol.PathUsageGet, (*API).usageGet, access.ListBucket, effects{Reveals: access.Settings}, needsOfUsageGet),
 	forClients(protocol.PathUsageList, (*API).usageList, access.ListAllMyBuckets, effects{MayReveal: access.Buckets | access.Settings}, onAllBuckets),
 	forClients(protocol.PathQuotaCheck, (*API).quotaCheck, access.PutObject, effects{Reveals: access.Settings}, needsOfQuotaCheck),
 	forClients(protocol.PathTrashList, (*API).trashList, access.ListBucket,
