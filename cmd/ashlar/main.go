@@ -5,6 +5,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	_ "time/tzdata" // Without it, TZ is ignored where the system has no time zones, as in the container image.
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli"

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	_ "time/tzdata" // The commands run in this binary, and TZ must work on every machine.
 
 	"github.com/rogpeppe/go-internal/testscript"
 )

@@ -64,6 +64,7 @@ func TestImage(t *testing.T) {
 	m.awaitHealthy()
 	m.expect("stat -c %u:%g /proc/$(podman inspect --format '{{.State.Pid}}' ashlar)", "^65532:65532$")
 	m.must("podman exec ashlar ashlar status")
+	m.expect("podman exec --env TZ=Asia/Kathmandu ashlar ashlar audit", `\+05:45`)
 	m.must("podman cp ashlar:/etc/ssl/certs/ca-certificates.crt /tmp/roots && grep -q 'BEGIN CERTIFICATE' /tmp/roots")
 	m.await("podman logs ashlar 2>&1 | grep AWS_SECRET_ACCESS_KEY=")
 	printed := func(name string) string { return m.must(`podman logs ashlar 2>&1 | grep -oP "$1=\K\S+"`, name) }

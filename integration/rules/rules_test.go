@@ -198,6 +198,11 @@ func TestTimes(t *testing.T) {
 	checkReports(t, CheckTimes(loadBad(t, "times")), "bad.go:5: time.DateTime")
 }
 
+func TestSideEffects(t *testing.T) {
+	checkClean(t, CheckSideEffects(loadTree(t, root)))
+	checkReports(t, CheckSideEffects(loadBad(t, "sideeffects")), "bad_test.go:6: only tests import time/tzdata")
+}
+
 func TestDocumentation(t *testing.T) {
 	tree := loadTree(t, root)
 	checkClean(t, CheckPackageComments(tree))

@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/ashlar/ashlar/internal/s3/website"
 )
 
 // lookUpFile is lookUp for FS mode, where an object is a file and a folder marker is an empty folder.
@@ -50,7 +52,7 @@ func (s *Store) lookUpFile(bucket, name string) Object {
 	r.id = nullID
 	r.modified = info.ModTime().UnixNano()
 	v := s.describe(bucket, name, &stored{record: r, drives: s.sets[0], path: bucket + "/" + name, isFS: true})
-	guessed, _, _ := strings.Cut(mime.TypeByExtension(filepath.Ext(name)), ";")
+	guessed, _, _ := strings.Cut(cmp.Or(mime.TypeByExtension(filepath.Ext(name)), website.AssetType(name)), ";")
 	v.Header.Set("Content-Type", cmp.Or(r.user["content-type"], guessed, "application/octet-stream"))
 	o.Versions = []Version{v}
 	return o

@@ -101,7 +101,7 @@ func Run(ctx context.Context, o Options, each func(Result)) (Report, error) {
 
 func (r *runner) run(ctx context.Context) (err error) {
 	if r.dir, err = os.MkdirTemp(r.Dir, "ashlar-bench-"); err != nil {
-		return err
+		return fmt.Errorf("%w; --dir names another folder", err)
 	}
 	defer func() {
 		if !r.keepLogs {

@@ -57,6 +57,7 @@ func Run(ctx context.Context, cfg app.Config, args []string) int {
 		if err := reportRepeats(a, cmd, args); err != nil {
 			return err
 		}
+		warnOfUnknownZone(a, args)
 		return prepare(cmd, words)
 	}
 	cmd, err := root.ExecuteContextC(ctx)

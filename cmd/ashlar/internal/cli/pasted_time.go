@@ -4,6 +4,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 )
 
 var (
@@ -42,4 +45,19 @@ func endsInTime(args []string) bool {
 		flag = args[last-1]
 	}
 	return slices.Contains(timeFlags, flag)
+}
+
+// warnOfUnknownZone warns if args have a time without a zone, and Go has ignored TZ. It then uses UTC in silence, also
+// for a POSIX rule such as CST-8, which `date` obeys.
+func warnOfUnknownZone(a *app.App, args []string) {
+	zone, _ := a.Env("TZ")
+	if time.Local.String() != "UTC" || slices.Contains([]string{"", "UTC", "UTC0"}, strings.TrimPrefix(zone, ":")) {
+		return
+	}
+	for i := range args {
+		if endsInTime(args[:i+1]) {
+			a.Screen.Notef("ashlar: warning: TZ=%s names no time zone, so %q is read as UTC; use a name such as Europe/Berlin, or add an offset",
+				zone, args[i])
+		}
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
@@ -64,7 +65,7 @@ func runDemo(ctx context.Context, a *app.App, from string) error {
 	if err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp("", "ashlar-demo-")
+	dir, err := os.MkdirTemp(cmdutil.DefaultScratch(), "ashlar-demo-")
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,7 @@
+package main
+
+import (
+	_ "embed"
+	_ "image/png"
+	_ "time/tzdata"
+)
