@@ -123,10 +123,9 @@ def make_navigation(pages):
     return top + [{title: sections[title]} for title in titles]
 
 
-def wrap_search(site):
-    """Puts search.js in the place of Zensical's search worker, which search.js then loads as engine.js."""
+def replace_search(site):
+    """Puts search.js in the place of Zensical's search worker."""
     [worker] = site.glob("assets/javascripts/workers/search.*.js")
-    worker.rename(worker.with_name("engine.js"))
     shutil.copyfile(HERE / "search.js", worker)
 
 
@@ -177,7 +176,7 @@ def main():
         (work / "mkdocs.yml").write_text(yaml.safe_dump(config), "utf-8")
         subprocess.run([Path(sys.executable).with_name("zensical"), "build"], cwd=work, check=True)
         shutil.copytree(work / "site", args.site)
-    wrap_search(args.site)
+    replace_search(args.site)
     if broken := list(find_broken_links(args.site.resolve())):
         sys.exit("\n".join(broken))
     if not shutil.which("node"):

@@ -13,35 +13,27 @@ const [site, searches = path.join(__dirname, "searches.txt")] = process.argv.sli
 function startWorker() {
   const page = fs.readFileSync(path.join(site, "index.html"), "utf8");
   const worker = path.join(site, page.match(/"search": ?"([^"]+)"/)[1]);
-  let waiting;
-  const scope = vm.createContext({
-    structuredClone,
-    postMessage: (message) => waiting.resolve(message.data),
-    reportError: (error) => waiting.reject(error),
-    importScripts: (name) => vm.runInContext(fs.readFileSync(path.join(path.dirname(worker), name), "utf8"), scope),
-  });
-  scope.self = scope;
-  scope.importScripts(path.basename(worker));
-  return (data) =>
-    new Promise((resolve, reject) => {
-      waiting = { resolve, reject };
-      scope.onmessage({ data });
-    });
+  let response;
+  const self = { postMessage: (message) => (response = message.data) };
+  vm.runInNewContext(fs.readFileSync(worker, "utf8"), { self });
+  return (data) => {
+    self.onmessage({ data });
+    return response;
+  };
 }
 
-async function main() {
+function main() {
   const index = JSON.parse(fs.readFileSync(path.join(site, "search.json"), "utf8"));
   const send = startWorker();
   // In a browser, the page makes the locations absolute.
   const absolute = index.items.map((item) => ({ ...item, location: `https://example.com/manual/${item.location}` }));
-  await send({ type: 0, data: { ...index, items: absolute } });
+  send({ type: 0, data: { ...index, items: absolute } });
 
   const lines = fs.readFileSync(searches, "utf8").split("\n").filter((line) => line && !line.startsWith("#"));
   let passed = 0;
   for (const line of lines) {
     const [input, wanted] = line.split(" -> ");
-    const filter = { input: { type: "operator", data: { operator: "and", operands: [] } } };
-    const { items } = await send({ type: 2, data: { input, filter } });
+    const { items } = send({ type: 2, data: { input } });
     const found = items.length > 0 ? index.items[items[0].id].location : "nothing";
     if (wanted.split(" ").some((start) => found.startsWith(start))) {
       passed++;
@@ -53,6 +45,4 @@ async function main() {
   process.exitCode = passed === lines.length ? 0 : 1;
 }
 
-// A worker that never responds would otherwise end the process with success.
-process.exitCode = 1;
 main();

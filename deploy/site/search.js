@@ -1,100 +1,153 @@
-// The site's search worker. Zensical's engine has no weights for pages, and requires every word of a query. So this
-// worker wraps it: it drops filler words from the query, and moves the guides to the top of the results.
+// The site's search worker, in the place of Zensical's. That one requires every word of a query, and has no weights
+// for pages. This one ranks sections with BM25, forgives words that a section lacks, and prefers the guides.
 "use strict";
 
-importScripts("engine.js");
-
-// The engine's types of messages.
+// The types of messages between the page and the worker.
 const SETUP = 0;
+const READY = 1;
 const QUERY = 2;
 const RESULT = 3;
 
-// How many of the engine's first results are reordered. Later ones keep their order.
-const MAX_REORDERED = 100;
+const MAX_RESULTS = 50;
+const MAX_KEYWORDS = 16;
+// Shorter words are taken neither as the start of a word, nor as a typo.
+const MIN_PREFIX = 3;
+const MIN_TYPO = 5;
 
-const FILLER = new Set(["a", "an", "the", "my", "i", "how", "do", "to", "is", "of", "for", "on", "in", "with"]);
-const SPELLINGS = new Map([["lets", "let's"], ["letsencrypt", "let's encrypt"], ["k8s", "kubernetes"]]);
+const FILLER = new Set(`a about after an and another are at be by can do does for from how i if in is it much my need of on or
+  s that the to very what when where which why with`.split(/\s+/));
 
-// These parts of the navigation, which begin the path of a section, count as reference. So do the upgrade notes.
-const REFERENCE = new Set(["Reference", "Commands", "The Ashlar manual"]);
+// The words of each group stand for each other.
+const SYNONYMS = [
+  "delete remove erase", "restore recover recovery undo undelete", "disk drive hdd", "file object", "machine server node host",
+  "failed died dead broken", "corrupt damaged", "larger bigger", "replace swap", "pause disable suspend", "link url",
+  "key credentials", "memory ram", "login sign", "kubernetes k8s", "automatically auto",
+].map((group) => group.split(" ").map(stem));
+
+// How much a word counts that is not the one that was typed.
+const LIKENESS = { synonym: 0.7, prefix: 0.6, typo: 0.6 };
+// How much a word counts in a heading, and in the title of its page. In the text, it counts up to 1.
+const IN_HEADING = 1.5;
+const IN_PATH = 0.5;
+// The weights of the parts of the navigation. Guides have 1.
+const PARTS = { Reference: 0.6, Commands: 0.5, "The Ashlar manual": 0.4, Internals: 0.3 };
 const UPGRADE_NOTES = "/upgrade/#from-";
 
-const engine = self.onmessage;
-const respond = self.postMessage.bind(self);
-let index;
-
-function askEngine(message) {
-  return new Promise((resolve) => {
-    self.postMessage = resolve;
-    // The engine changes the message that it gets.
-    engine({ data: structuredClone(message) });
-  });
+// stem removes the common English endings, so that "deleted" finds "deleting".
+function stem(word) {
+  const singular = word.replace(/(?<=..)ies$/, "y").replace(/(?<=..[^su])s$/, "");
+  return singular.replace(/(?<=...)(ing|ed|ion|e)$/, "").replace(/(?<=..)([^ls\d])\1$/, "$1");
 }
 
-function splitWords(text) {
-  return text.toLowerCase().split(new RegExp(index.config.separator, "u")).filter(Boolean);
+// findWords returns the words of a piece of HTML with their positions, except the filler words.
+function findWords(html) {
+  const text = html.replace(/<[^>]*>|&#?\w+;/g, (markup) => " ".repeat(markup.length));
+  return [...text.matchAll(/[\p{L}\p{N}]+/gu)]
+    .filter(([word]) => !FILLER.has(word.toLowerCase()))
+    .map(({ 0: word, index: start }) => ({ term: stem(word.toLowerCase()), start, end: start + word.length }));
 }
 
-function findKeywords(input) {
-  const words = splitWords(input).flatMap((word) => splitWords(SPELLINGS.get(word) ?? word));
-  const keywords = words.filter((word) => !FILLER.has(word));
-  return keywords.length > 0 ? keywords : words;
-}
+let sections = [];
+let averageLength = 1;
+// frequencies counts the sections that have each term.
+const frequencies = new Map();
 
-function hasAll(text, keywords) {
-  const words = splitWords(text);
-  return keywords.every((keyword) => words.some((word) => word.startsWith(keyword)));
-}
-
-// The groups of results, from first to last. A result is "about" a query if its heading has all keywords. So the
-// reference precedes a guide only in a search such as "exit codes".
-const GROUPS = ["guide page about", "guide section about", "reference about", "guide", "reference", "internals"];
-
-function findGroup(keywords, section) {
-  if (section.path[0] === "Internals") {
-    return "internals";
-  }
-  const isAbout = hasAll(section.title, keywords);
-  if (REFERENCE.has(section.path[0]) || section.location.includes(UPGRADE_NOTES)) {
-    return isAbout ? "reference about" : "reference";
-  }
-  if (!isAbout) {
-    return "guide";
-  }
-  return section.level === 1 ? "guide page about" : "guide section about";
-}
-
-async function search(query) {
-  const keywords = findKeywords(query.input);
-  const data = { ...query, input: keywords.join(" ") };
-  const first = await askEngine({ type: QUERY, data });
-  if (first.type !== RESULT) {
-    return first;
-  }
-  const { items, pagination } = first.data;
-  while (pagination.next && items.length < MAX_REORDERED) {
-    const more = await askEngine({ type: QUERY, data: { ...data, page: pagination.next } });
-    if (more.type !== RESULT) {
-      return more;
+function buildIndex(items) {
+  frequencies.clear();
+  sections = items.map((item, id) => {
+    const [title, text] = [item.title, item.text].map(findWords);
+    const counts = new Map(title.map(({ term }) => [term, 0]));
+    for (const { term } of text) {
+      counts.set(term, (counts.get(term) ?? 0) + 1);
     }
-    items.push(...more.data.items);
-    pagination.next = more.data.pagination.next;
-  }
-  const ranks = new Map(items.map((item) => [item, GROUPS.indexOf(findGroup(keywords, index.items[item.id]))]));
-  items.sort((a, b) => ranks.get(a) - ranks.get(b));
-  return first;
+    for (const term of counts.keys()) {
+      frequencies.set(term, (frequencies.get(term) ?? 0) + 1);
+    }
+    const heading = new Set(title.map(({ term }) => term));
+    const path = new Set(findWords(item.path.slice(1).join(" ")).map(({ term }) => term));
+    const weight = item.location.includes(UPGRADE_NOTES) ? PARTS.Commands : (PARTS[item.path[0]] ?? 1);
+    return { id, title, text, counts, heading, path, weight };
+  });
+  averageLength = sections.reduce((sum, section) => sum + section.text.length, 0) / sections.length;
 }
 
-function handle(message) {
-  if (message.type === SETUP) {
-    index = message.data;
+// isTypo reports whether one letter is added, missing, wrong, or swapped with the next.
+function isTypo(a, b) {
+  let same = 0;
+  while (same < a.length && a[same] === b[same]) {
+    same++;
   }
-  const isNewSearch = message.type === QUERY && typeof message.data.input === "string" && !message.data.page;
-  return isNewSearch ? search(message.data) : askEngine(message);
+  const [x, y] = [a.slice(same), b.slice(same)];
+  return x.slice(1) === y || x === y.slice(1) || x.slice(1) === y.slice(1) || x[1] + x[0] + x.slice(2) === y;
 }
 
-// The engine remembers only its latest query, so messages take turns.
-let queue = Promise.resolve();
-self.onmessage = (event) => {
-  queue = queue.then(() => handle(event.data)).then(respond, reportError);
+// expand returns the terms that may be meant by a keyword, each with its likeness, and the rarity of them all.
+function expand(keyword) {
+  const terms = new Map();
+  for (const term of frequencies.keys()) {
+    if (keyword.length >= MIN_PREFIX && term.startsWith(keyword)) {
+      terms.set(term, LIKENESS.prefix);
+    } else if (keyword.length >= MIN_TYPO && !frequencies.has(keyword) && isTypo(keyword, term)) {
+      terms.set(term, LIKENESS.typo);
+    }
+  }
+  for (const term of SYNONYMS.filter((group) => group.includes(keyword)).flat()) {
+    terms.set(term, LIKENESS.synonym);
+  }
+  terms.set(keyword, 1);
+  const frequency = Math.max(...[...terms].map(([term, likeness]) => likeness * (frequencies.get(term) ?? 0)));
+  return { terms, rarity: frequency > 0 ? Math.log(1 + sections.length / frequency) : 0 };
+}
+
+function rateTerm(section, term) {
+  const count = section.counts.get(term) ?? 0;
+  const inText = count / (count + 0.3 + (0.9 * section.text.length) / averageLength);
+  return inText + (section.heading.has(term) ? IN_HEADING : 0) + (section.path.has(term) ? IN_PATH : 0);
+}
+
+// countPairs counts the keywords that follow each other in the section as they do in the query.
+function countPairs({ title, text }, keywords) {
+  const isPair = (words, first, second) => words.some(({ term }, i) => first.terms.has(term) && second.terms.has(words[i + 1]?.term));
+  return keywords.slice(1).filter((second, i) => isPair(title, keywords[i], second) || isPair(text, keywords[i], second)).length;
+}
+
+// rate is higher the more of the keywords a section has, and the less else its heading says.
+function rate(section, keywords, allTerms) {
+  let [sum, found] = [0, 0];
+  for (const { terms, rarity } of keywords) {
+    const best = Math.max(...[...terms].map(([term, likeness]) => likeness * rateTerm(section, term)));
+    sum += rarity * best;
+    found += best > 0 ? rarity : 0;
+  }
+  const shareOfHeading = [...section.heading].filter((term) => allTerms.has(term)).length / (section.heading.size || 1);
+  const pairs = found > 0 ? countPairs(section, keywords) : 0;
+  return sum * found ** 2 * (1 + shareOfHeading / 2) * (1 + pairs / 2) * section.weight;
+}
+
+// The page shows the excerpt with the highest sum of values.
+function highlight(section, field, terms) {
+  const ranges = section[field].filter(({ term }) => terms.has(term)).map(({ start, end }) => ({ start, end, value: end - start }));
+  return { field, value: { highlight: { ranges } } };
+}
+
+function search(input) {
+  const words = findWords(input.replace(/\blets ?encrypt/i, "let's encrypt").replace(/\b\w+n't\b/g, "not")).slice(0, MAX_KEYWORDS);
+  const keywords = [...new Set(words.map(({ term }) => term))].map(expand);
+  const terms = new Set(keywords.flatMap((keyword) => [...keyword.terms.keys()]));
+  return sections
+    .map((section) => ({ section, score: rate(section, keywords, terms) }))
+    .filter(({ score }) => score > 0)
+    .sort((a, b) => b.score - a.score)
+    .slice(0, MAX_RESULTS)
+    .map(({ section }) => ({ id: section.id, matches: ["title", "text"].map((field) => highlight(section, field, terms)) }));
+}
+
+self.onmessage = ({ data: { type, data } }) => {
+  if (type === SETUP) {
+    buildIndex(data.items);
+    self.postMessage({ type: READY });
+  } else if (type === QUERY) {
+    const items = typeof data.input === "string" ? search(data.input) : [];
+    self.postMessage({ type: RESULT, data: { items, pagination: { total: items.length } } });
+  }
 };
