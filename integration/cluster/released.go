@@ -25,10 +25,12 @@ const (
 	// SeventhRelease, 0.7, serves no client until a move from MinIO has ended. It is the newest release with a lower
 	// feature level, so tests that finalize an upgrade begin on it.
 	SeventhRelease = "e68c39f1"
+	// EighthRelease is the last that refuses every repeated CreateBucket.
+	EighthRelease = "9065105c"
 )
 
 // Releases is the one list of released commits, the oldest first. Package integration/released says how to add one.
-var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, "cf7ade5e", FifthRelease, SixthRelease, SeventhRelease, "9065105c"}
+var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, "cf7ade5e", FifthRelease, SixthRelease, SeventhRelease, EighthRelease}
 
 // LastRelease is the newest of Releases.
 var LastRelease = Releases[len(Releases)-1]

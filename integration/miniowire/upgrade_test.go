@@ -20,8 +20,10 @@ import (
 	"github.com/ashlar/ashlar/internal/s3/slashes"
 )
 
-// correction is a wrong result of release 0.7 that upgrade.md lists, by the bold words with which its note begins.
+// correction is a wrong result of a release that upgrade.md lists, by the bold words with which its note begins.
 type correction struct {
+	// release is the last one with the wrong result.
+	release  string
 	note     string
 	isInMode func(role string) bool
 	explains func(r request, old, now response, sendToOld func(request) response) bool
@@ -29,13 +31,19 @@ type correction struct {
 
 var corrections = []correction{
 	{
-		note: "A body that is not the operation's document", isInMode: func(string) bool { return true },
+		release: cluster.EighthRelease, note: "A repeated `CreateBucket`", isInMode: func(role string) bool { return role == "server" },
+		explains: func(r request, old, now response, _ func(request) response) bool {
+			return r.target == "/$BUCKET" && old.meaning() == "BucketAlreadyOwnedByYou" && now.status == http.StatusOK
+		},
+	},
+	{
+		release: cluster.SeventhRelease, note: "A body that is not the operation's document", isInMode: func(string) bool { return true },
 		explains: func(r request, _, now response, _ func(request) response) bool {
 			return r.body == notXML && now.meaning() == "MalformedXML"
 		},
 	},
 	{
-		note: slashPrefix, isInMode: func(role string) bool { return role == "minio" },
+		release: cluster.SeventhRelease, note: slashPrefix, isInMode: func(role string) bool { return role == "minio" },
 		explains: func(r request, old, now response, sendToOld func(request) response) bool {
 			_, rawQuery, _ := strings.Cut(r.target, "?")
 			query, _ := url.ParseQuery(rawQuery)
@@ -72,11 +80,12 @@ func TestManualListsCorrections(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, notes, _ := strings.Cut(string(page), "\n### From ")
-	notes, _, _ = strings.Cut(notes, "\n#")
+	versions := map[string]string{cluster.SeventhRelease: "0.7", cluster.EighthRelease: "0.8"}
 	for _, c := range corrections {
+		_, notes, _ := strings.Cut(string(page), "\n### From "+versions[c.release]+" ")
+		notes, _, _ = strings.Cut(notes, "\n#")
 		if !strings.Contains(notes, "- **"+c.note) {
-			t.Errorf("the newest upgrade notes lack %q", c.note)
+			t.Errorf("the upgrade notes from %s lack %q", versions[c.release], c.note)
 		}
 	}
 }
@@ -110,8 +119,9 @@ func compareWithRelease(t *testing.T, release, role string) {
 	}
 	if release == cluster.SeventhRelease {
 		histories = append(histories, random.cut([]request{withXML("PUT", "/$BUCKET?tagging", notXML)}, 0))
-		o.corrections = slices.DeleteFunc(slices.Clone(corrections), func(c correction) bool { return !c.isInMode(role) })
 	}
+	histories = append(histories, random.cut([]request{call("PUT", "/$BUCKET")}, 0))
+	o.corrections = slices.DeleteFunc(slices.Clone(corrections), func(c correction) bool { return c.release != release || !c.isInMode(role) })
 
 	binary := cluster.BuildReleased(t, t.Context(), release)
 	upgraded := server.NewMachine(t, binary, nil)
@@ -161,7 +171,10 @@ func (o *oracle) play(h *history, steps []request) {
 		old, now := h.old.send(o.t, r), h.upgraded.send(o.t, r)
 		isRead := r.method == http.MethodGet || r.method == http.MethodHead
 		isMissing := old.status == http.StatusNotFound && isRead
-		if old.status >= http.StatusBadRequest && !isMissing {
+		sendToOld := func(r request) response { return h.old.send(o.t, r) }
+		explains := func(c correction) bool { return c.explains(r, old, now, sendToOld) }
+		isRefused := old.status >= http.StatusBadRequest && !isMissing
+		if isRefused && !slices.ContainsFunc(o.corrections, explains) {
 			if now.status < http.StatusBadRequest && !isRead {
 				return // The new release takes more.
 			}
@@ -171,8 +184,7 @@ func (o *oracle) play(h *history, steps []request) {
 		if isSameResult(old, now) {
 			continue
 		}
-		sendToOld := func(r request) response { return h.old.send(o.t, r) }
-		at := slices.IndexFunc(o.corrections, func(c correction) bool { return c.explains(r, old, now, sendToOld) })
+		at := slices.IndexFunc(o.corrections, explains)
 		if at < 0 {
 			o.t.Errorf("%s: %v\nnot upgraded: %d %q %.600s\nupgraded: %d %q %.600s", h.old.bucket, r, old.status, old.headers, old.body, now.status, now.headers, now.body)
 			return
