@@ -129,7 +129,7 @@ long: ## the random tests of the state at their full length
 	$(RELEASE) -timeout 0 ./metaserver/state
 
 race: ## the tier ci under the race detector
-	ASHLAR_TIER=ci $(GO) test -race ./...
+	ASHLAR_TIER=ci $(GO) test $(TAGS) -race ./...
 
 lint: ## formatting, vet, staticcheck and actionlint
 	@unformatted=$$($(GO) run $(GOFUMPT) -l $$(git ls-files '*.go' | grep -v -e '\.pb\.go$$' -e '/testdata/')); \

@@ -1,5 +1,5 @@
-// Package chance gives a test its random numbers. The quick tier has fixed seeds, so that it gives everybody the same
-// result, and the higher tiers draw new ones. The variable ASHLAR_SEED overrides both, so that a failure can be repeated.
+// Package chance gives a test its random numbers. The tiers quick and ci have fixed seeds, so that everybody gets the
+// same result, and higher tiers draw new ones. The variable ASHLAR_SEED overrides both, so that a failure can be repeated.
 // ASHLAR_SEED=fixed gives every tier the fixed seeds, as .ci/full does.
 package chance
 

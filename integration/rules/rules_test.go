@@ -223,6 +223,12 @@ func TestSleepsReportsBadSource(t *testing.T) {
 	checkReports(t, CheckSleeps(loadBad(t, "sleeps")), "bad_test.go:5", "bad_test.go:8", "bad_test.go:16", "bubble_test.go:15", "bubble_test.go:23", "bubble_test.go:25")
 }
 
+func TestSleepsKnowsWhereThePausesAre(t *testing.T) {
+	if _, err := os.Stat(filepath.Join(root, sleepPackage)); err != nil {
+		t.Errorf("the rule misses the pauses of a package that has moved: %v", err)
+	}
+}
+
 func TestWords(t *testing.T) {
 	found, err := CheckWords(root)
 	if err != nil {

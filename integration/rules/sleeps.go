@@ -64,9 +64,11 @@ func isSleep(f *File, n ast.Node) bool {
 		receive, ok := statement.X.(*ast.UnaryExpr)
 		return ok && isCallOf(f, receive.X, "time", "After")
 	}
-	return isCallOf(f, n, "time", "Sleep") || isCallOf(f, n, Module+"/internal/sleep", "For") ||
-		isCallOf(f, n, Module+"/internal/sleep", "ToTick")
+	return isCallOf(f, n, "time", "Sleep") || isCallOf(f, n, Module+"/"+sleepPackage, "For") ||
+		isCallOf(f, n, Module+"/"+sleepPackage, "ToTick")
 }
+
+const sleepPackage = "internal/pacing/sleep"
 
 func isCallOf(f *File, n ast.Node, pkg, name string) bool {
 	call, ok := n.(*ast.CallExpr)

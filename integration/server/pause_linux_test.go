@@ -12,7 +12,6 @@ import (
 	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/tier"
-	"github.com/ashlar/ashlar/internal/pacing/sleep"
 )
 
 func readTerm(m *Machine) uint64 {
@@ -41,10 +40,7 @@ func TestAPausedServerKeepsItsLeader(t *testing.T) {
 
 	before := readTerm(m)
 	for range pauses {
-		must(t, syscall.Kill(m.PID(), syscall.SIGSTOP))
-		sleep.For(t.Context(), time.Duration(random.Int64N(int64(longestPause))))
-		must(t, syscall.Kill(m.PID(), syscall.SIGCONT))
-		sleep.For(t.Context(), time.Duration(random.Int64N(int64(longestBurst))))
+		m.Starve(time.Duration(random.Int64N(int64(longestPause))), time.Duration(random.Int64N(int64(longestBurst))))
 	}
 	load.AwaitMore(10 * writers)
 	if after := readTerm(m); after != before || before == 0 {

@@ -72,7 +72,7 @@ func Sample[T any](quick, full, release T) T {
 }
 
 // NeedProgram skips a test whose program is not on the PATH. It fails instead where the
-// scripts in .ci have installed the programs: in CI, and above the quick tier.
+// scripts in .ci have installed the programs: in CI, and from the full tier on.
 func NeedProgram(t testing.TB, name string) {
 	t.Helper()
 	if _, err := exec.LookPath(name); err == nil {
