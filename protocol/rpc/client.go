@@ -216,7 +216,7 @@ func (c *Client) exchangeWithRetry(ctx context.Context, h *host, req *fasthttp.R
 		cn.authorize(req)
 		reused := cn.used
 		if cn.pair != nil && req.Header.IsPost() && !streams {
-			err = cn.exchangeInProcess(ctx, end.at, req, resp)
+			err = cn.exchangeInProcess(ctx, end.at, req, resp, c.cfg.MaxAnswer)
 		} else {
 			err = cn.exchange(ctx, end.at, req, resp, c.cfg.MaxAnswer)
 		}

@@ -18,7 +18,7 @@ import (
 // its certificate and its channel binding, and pass the same checks.
 
 // exchangeInProcess is exchange with the server's end of c.
-func (c *conn) exchangeInProcess(ctx context.Context, end time.Time, req *fasthttp.Request, resp *fasthttp.Response) error {
+func (c *conn) exchangeInProcess(ctx context.Context, end time.Time, req *fasthttp.Request, resp *fasthttp.Response, most int) error {
 	s := c.pair.server
 	c.sent, c.received = 0, 0
 	if secured, ok := c.Conn.(*trust.Conn); ok {
@@ -26,6 +26,9 @@ func (c *conn) exchangeInProcess(ctx context.Context, end time.Time, req *fastht
 		if _, err := secured.Write(nil); err != nil {
 			return err
 		}
+	}
+	if !time.Now().Before(end) {
+		return os.ErrDeadlineExceeded
 	}
 	if c.pair.isClosed.Load() || !s.beginInProcess() {
 		return net.ErrClosed
@@ -54,7 +57,14 @@ func (c *conn) exchangeInProcess(ctx context.Context, end time.Time, req *fastht
 	case <-timeout.C:
 		return os.ErrDeadlineExceeded
 	case <-s.base.Done():
-		return io.EOF
+		select {
+		case <-done: // Shutdown has waited for it
+		default:
+			return io.EOF
+		}
+	}
+	if len(call.Response.Body()) > most {
+		return fasthttp.ErrBodyTooLarge
 	}
 	call.Response.Header.CopyTo(&resp.Header)
 	resp.SetBody(call.Response.Body())

@@ -116,6 +116,18 @@ func TestInProcessCallsEndWithTheirContext(t *testing.T) {
 	}
 }
 
+func TestInProcessCallsKeepTheClientsLimits(t *testing.T) {
+	late := newPairBed(t, ServerConfig{})
+	late.client.cfg.Timeout = -time.Second
+	wantKind(t, late.send(t.Context(), protocol.PathPrepare, 3), protocol.Unavailable)
+	if n := late.server.Stats().Requests; n != 1 {
+		t.Errorf("the server has had %d requests, so a late one has run", n)
+	}
+	small := newPairBed(t, ServerConfig{})
+	small.client.cfg.MaxAnswer = 1
+	wantKind(t, small.send(t.Context(), protocol.PathPrepare, 3), protocol.UnknownOutcome)
+}
+
 func TestInProcessCallsOutliveTheirConnection(t *testing.T) {
 	b := newPairBed(t, ServerConfig{IdleTimeout: 20 * time.Millisecond})
 	for range 3 {
