@@ -93,6 +93,8 @@ type Membership interface {
 type Config struct {
 	Log   Log
 	Group func() Group
+	// ProposeInBreakGlassMode, if it is set, is Log.Propose with that mode turned on for only this command.
+	ProposeInBreakGlassMode func(ctx context.Context, cmd *record.Command) (*record.Result, error)
 	// Self is this server's id in the group.
 	Self string
 	// Observed returns what the leader's pings have shown about a blockserver. nil means
@@ -253,7 +255,7 @@ func New(cfg Config) *API {
 	a := &API{cfg: cfg, reports: newReports(cfg.Logger), oidc: oidc.New(cfg.Now), leadershipAge: leadershipAge}
 	a.fleet = fleet.New(fleet.Config{
 		View:    func(ctx context.Context, level pb.Level) (state.View, error) { return a.view(ctx, level, nil) },
-		Propose: a.propose, Leader: a.cfg.Work, CheckKeepsRunning: a.checkKeepsRunning, FreeBytes: a.freeBytesOf,
+		Propose: a.proposeNodeChange, Leader: a.cfg.Work, CheckKeepsRunning: a.checkKeepsRunning, FreeBytes: a.freeBytesOf,
 	})
 	ofKeys := keys.Config{
 		View: func(ctx context.Context, level pb.Level) (state.View, error) { return a.view(ctx, level, nil) },

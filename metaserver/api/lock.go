@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
@@ -8,6 +9,8 @@ import (
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
+	"github.com/ashlar/ashlar/protocol/trust"
 )
 
 // setLock changes the retention or the legal hold of an object version.
@@ -28,6 +31,29 @@ func (a *API) breakGlass(ctx context.Context, q *pb.LastResortRequest) (*pb.Last
 		return nil, err
 	}
 	return &pb.LastResortAnswer{Version: res.GetVersion()}, nil
+}
+
+// proposeNodeChange is propose, but lets an old disk leave a cluster with object lock after a new one has raised the
+// automatic replication factor or quorum. The log cannot tell that from a thief who shrinks a cluster that has grown. So
+// it needs what break-glass mode needs, a metaserver's certificate, and that mode then covers only this command.
+func (a *API) proposeNodeChange(ctx context.Context, cmd *record.Command) (*record.Result, error) {
+	res, refusal := a.propose(ctx, cmd)
+	changes := cmd.GetChangeLayout().GetChanges()
+	if q := cmd.GetRemoveNode(); q != nil && !q.GetAcceptLoss() {
+		changes = []*pb.NodeChange{{Node: q.GetNode(), Kind: pb.NodeChange_DRAIN}}
+	}
+	if protocol.KindOf(refusal) != protocol.Locked || len(changes) == 0 {
+		return res, refusal
+	}
+	if isSwap, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, changes, state.IsSwap); !isSwap {
+		return res, cmp.Or(err, refusal)
+	}
+	isMetaserver := rpc.HasRole(ctx, trust.Meta) && rpc.KeyOf(ctx) == nil && rpc.DelegationOf(ctx) == ""
+	if !isMetaserver || a.cfg.ProposeInBreakGlassMode == nil {
+		return res, protocol.Errorf(protocol.Locked,
+			"the replication factor or the write quorum would fall back to what it was before a node was added, and object lock lets no login or key do that. On the machine of a metaserver, run `ashlar node drain` as the user of `ashlar server`, or `ashlar disk forget DIR` if its disk has failed; with separate roles, run `ashlar cluster last-resort` there first")
+	}
+	return a.proposeThrough(ctx, a.cfg.ProposeInBreakGlassMode, cmd)
 }
 
 // checkFirstLock delays the registration of a node that reports that object lock has been used, while restored metadata

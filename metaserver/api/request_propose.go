@@ -19,6 +19,10 @@ const entryOverhead = 8
 // propose validates cmd, adds the time and the request id, which the state machine cannot
 // find out itself, and proposes it. If the result has an error kind, it returns that error.
 func (a *API) propose(ctx context.Context, cmd *record.Command) (*record.Result, error) {
+	return a.proposeThrough(ctx, a.cfg.Log.Propose, cmd)
+}
+
+func (a *API) proposeThrough(ctx context.Context, send func(context.Context, *record.Command) (*record.Result, error), cmd *record.Command) (*record.Result, error) {
 	if err := state.Validate(cmd); err != nil {
 		return nil, err
 	}
@@ -57,7 +61,7 @@ func (a *API) propose(ctx context.Context, cmd *record.Command) (*record.Result,
 		return nil, err
 	}
 	begun, span := time.Now(), trace.Begin(ctx, trace.Raft)
-	res, err := a.cfg.Log.Propose(ctx, cmd)
+	res, err := send(ctx, cmd)
 	span.End()
 	a.cfg.Metrics.proposal.Observe(time.Since(begun).Seconds())
 	if err != nil {

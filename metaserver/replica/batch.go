@@ -197,9 +197,11 @@ func (b *batcher) pack() (batch []*proposal, entry []byte) {
 			continue
 		}
 		size = size.plus(loadOf(p))
-		entry = append(entry, commandTag)
-		entry = binary.AppendUvarint(entry, uint64(len(p.bytes)))
-		entry = append(entry, p.bytes...)
+		if p.before == nil {
+			entry = appendCommand(entry, p.bytes)
+		} else {
+			entry = appendCommand(appendCommand(appendCommand(entry, p.before), p.bytes), p.after)
+		}
 		batch = append(batch, p)
 	}
 	rest := b.waiting[taken:]
@@ -208,6 +210,11 @@ func (b *batcher) pack() (batch []*proposal, entry []byte) {
 		b.add(p)
 	}
 	return batch, entry
+}
+
+func appendCommand(entry, command []byte) []byte {
+	entry = binary.AppendUvarint(append(entry, commandTag), uint64(len(command)))
+	return append(entry, command...)
 }
 
 // send gives an entry to raft.
@@ -234,6 +241,10 @@ func (b *batcher) tellResults(batch []*proposal, future raft.ApplyFuture) {
 		return
 	}
 	a, _ := future.Response().(applied)
+	if p := batch[0]; p.before != nil {
+		p.done <- a.outcomeOf(1, 3)
+		return
+	}
 	for i, p := range batch {
 		p.done <- a.outcomeOf(i, len(batch))
 	}

@@ -31,6 +31,18 @@ func (b *batcher) enqueue(size, rows int) *proposal {
 	return p
 }
 
+func TestNothingComesBetweenEnclosedCommands(t *testing.T) {
+	t.Parallel()
+	b := newIdleBatcher()
+	b.enqueue(10, 1)
+	b.queue <- &proposal{before: []byte("a"), bytes: []byte("b"), after: []byte("c"), rows: maxBatchRows + 1}
+	b.enqueue(10, 1)
+	b.collect()
+	if batch, entry := b.collect(); len(batch) != 1 || string(entry) != string([]byte{commandTag, 1, 'a', commandTag, 1, 'b', commandTag, 1, 'c'}) {
+		t.Fatalf("%d proposals in the entry %q", len(batch), entry)
+	}
+}
+
 func TestLimitsOfABatch(t *testing.T) {
 	t.Parallel()
 	b := newIdleBatcher()

@@ -7,16 +7,20 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // proposal is a command that waits for its outcome.
 type proposal struct {
 	bytes []byte
 	rows  int
+	// before and after are commands that directly precede and follow this one in its entry. Either both are set, or none.
+	before, after []byte
 	// taken is set by the batcher or by a caller that gives up, whichever comes first.
 	taken atomic.Bool
 	done  chan outcome
@@ -38,6 +42,27 @@ type outcome struct {
 //	Unavailable     not done: leadership is moving, or the replica is closing
 //	UnknownOutcome  perhaps done, now or later
 func (r *Replica) Propose(ctx context.Context, cmd *record.Command) (*record.Result, error) {
+	return r.propose(ctx, cmd, nil, nil)
+}
+
+// ProposeInBreakGlassMode is Propose for a command that object lock forbids. The mode begins and ends in the command's
+// entry, so no other command can make use of it.
+func (r *Replica) ProposeInBreakGlassMode(ctx context.Context, cmd *record.Command) (*record.Result, error) {
+	r.stampLeadershipAge(cmd)
+	encode := func(q *pb.LastResortRequest) ([]byte, error) {
+		c := proto.CloneOf(cmd) // with its time and its sender
+		c.Body = &record.Command_LastResort{LastResort: q}
+		return c.MarshalVT()
+	}
+	begin, errBegin := encode(&pb.LastResortRequest{})
+	end, errEnd := encode(&pb.LastResortRequest{End: true})
+	if err := errors.Join(errBegin, errEnd); err != nil {
+		return nil, protocol.Errorf(protocol.InvalidArgument, "command: %w", err)
+	}
+	return r.propose(ctx, cmd, begin, end)
+}
+
+func (r *Replica) propose(ctx context.Context, cmd *record.Command, before, after []byte) (*record.Result, error) {
 	r.stampLeadershipAge(cmd)
 	bytes, err := cmd.MarshalVT()
 	if err != nil {
@@ -57,6 +82,10 @@ func (r *Replica) Propose(ctx context.Context, cmd *record.Command) (*record.Res
 		return nil, err
 	}
 	p := &proposal{bytes: bytes, rows: state.EstimateRows(cmd), done: make(chan outcome, 1)}
+	if before != nil {
+		// It gets an entry of its own, because a full one would refuse the last command.
+		p.before, p.after, p.rows = before, after, maxBatchRows+1
+	}
 	select {
 	case r.batcher.queue <- p:
 	default:

@@ -97,6 +97,44 @@ func (a *applier) guardLockedRemoval(q *record.RemoveNode) error {
 	return a.guardLockedRedundancy(settingsWithout(a.cluster, a.m.nodes, q.Node))
 }
 
+// IsSwap reports whether changes that add or drain nodes leave at least as many as the cluster has had at some time
+// since its first lock, as far as the kept layouts tell. Such changes only take back what a new disk has added.
+func IsSwap(r Reader, changes []*pb.NodeChange) (bool, error) {
+	cluster, err := ClusterRow(r)
+	if err != nil || slices.ContainsFunc(changes, isZoneChange) {
+		return false, err
+	}
+	gained := countGainedNodes(&record.Layout{Changes: changes})
+	for key := keyLayout(); gained < 0; {
+		l := &record.Layout{}
+		if known, err := load(r, key, l); !known || VersionFromPB(l.Applied).Less(VersionFromPB(cluster.Locks.GetFirst())) {
+			return false, err
+		}
+		gained += countGainedNodes(l)
+		key = keyKeptLayout(l.LayoutVersion - 1)
+	}
+	return true, nil
+}
+
+// countGainedNodes returns how many more nodes a layout has than the one before it.
+func countGainedNodes(l *record.Layout) (gained int) {
+	switch l.Cause {
+	case LayoutJoined:
+		return 1
+	case LayoutRemoved:
+		return -1
+	}
+	for _, c := range l.Changes {
+		switch c.Kind {
+		case pb.NodeChange_ADD, pb.NodeChange_CANCEL_DRAIN:
+			gained++
+		case pb.NodeChange_DRAIN:
+			gained--
+		}
+	}
+	return gained
+}
+
 // pauseForLocks pauses deletion after the metadata was restored to an older state, if the cluster has ever used object
 // lock. The lost changes may include locked versions, retention extensions and legal holds. With deletion paused, a
 // newer backup can still be restored.

@@ -33,6 +33,8 @@ type Config struct {
 	Client *client.Client
 	// ListFolders asks a node for its data folders.
 	ListFolders func(context.Context, *pb.BlockNode) ([]string, error)
+	// Apply changes the layout, as admin.Client.Apply does.
+	Apply func(ctx context.Context, plan *pb.LayoutPlanAnswer, reason string) (*pb.LayoutApplyAnswer, error)
 	// Progress gets each new line about the work.
 	Progress func(line string)
 }
@@ -173,7 +175,7 @@ func (r *run) look(ctx context.Context) (*pb.ClusterStatus, error) {
 func (r *run) changeLayout(ctx context.Context, changes []*pb.NodeChange) (done bool, err error) {
 	plan, err := r.admin.Plan(ctx, changes)
 	if err == nil {
-		_, err = r.admin.Apply(ctx, plan, layoutReason)
+		_, err = r.Apply(ctx, plan, layoutReason)
 	}
 	if err != nil {
 		// Retry a refused layout change if it adds a node, because the leader may have added that node meanwhile. Any

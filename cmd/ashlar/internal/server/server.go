@@ -197,6 +197,7 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 	s.opened.Store(s.machine)
 	s.handleCheckups()
 	control.Handle(&s.control, giveup.Path, s.machine.GiveUp)
+	control.Handle(&s.control, giveup.PathSwap, s.machine.Swap)
 	certificateFile := s.machine.Disks().FileOnFirst(disks.HTTPSFile)
 	place := gatewayPlace{
 		address: address, flag: "s3-listen",

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/encryptcluster"
@@ -31,6 +32,9 @@ func clusterEncryptCommand(a *app.App) *cobra.Command {
 			return withDiskClient(cmd.Context(), a, func(ctx context.Context, d diskClient) error {
 				leftovers, err := encryptcluster.Run(ctx, encryptcluster.Config{
 					Client: d.client, ListFolders: d.listFolders, Progress: func(line string) { a.Screen.Notef("%s", line) },
+					Apply: func(ctx context.Context, plan *pb.LayoutPlanAnswer, reason string) (*pb.LayoutApplyAnswer, error) {
+						return applyOrSwap(ctx, a, admin.New(d.client), plan, reason)
+					},
 				})
 				if ctx.Err() != nil {
 					a.Screen.Notef("drains that have begun continue; `ashlar cluster encrypt` goes on from there")

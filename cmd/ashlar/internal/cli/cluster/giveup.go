@@ -131,6 +131,21 @@ func placeSuccessor(ctx context.Context, c *admin.Client, removed uint32) (uint3
 	return 0, nil
 }
 
+// applyOrSwap applies a plan. If object lock forbids that, it asks the servers on this machine, which may swap a disk.
+func applyOrSwap(ctx context.Context, a *app.App, c *admin.Client, plan *pb.LayoutPlanAnswer, reason string) (*pb.LayoutApplyAnswer, error) {
+	resp, refusal := c.Apply(ctx, plan, reason)
+	if protocol.KindOf(refusal) != protocol.Locked {
+		return resp, refusal
+	}
+	for _, login := range a.LocalServers() {
+		err := control.Call(ctx, login, giveup.PathSwap, giveup.Swap{Plan: plan, Reason: reason}, &resp)
+		if !errors.Is(err, control.ErrNoServer) && protocol.KindOf(err) != protocol.Locked {
+			return resp, err
+		}
+	}
+	return nil, refusal
+}
+
 // giveUpHere sends q to the first server on this machine that knows what it names.
 func giveUpHere(ctx context.Context, a *app.App, q giveup.Request) error {
 	failed := control.ErrNoServer

@@ -184,12 +184,14 @@ func changeLayout(ctx context.Context, a *app.App, c *admin.Client, list []*pb.N
 }
 
 func applyLayout(ctx context.Context, a *app.App, c *admin.Client, plan *pb.LayoutPlanAnswer, reason string, acceptZoneLoss bool) error {
-	apply := c.Apply
-	if acceptZoneLoss {
-		apply = c.ApplyAcceptingZoneLoss
-	}
 	noteRedundancy := watchRedundancy(ctx, a, c)
-	resp, err := apply(ctx, plan, reason)
+	var resp *pb.LayoutApplyAnswer
+	var err error
+	if acceptZoneLoss {
+		resp, err = c.ApplyAcceptingZoneLoss(ctx, plan, reason)
+	} else {
+		resp, err = applyOrSwap(ctx, a, c, plan, reason)
+	}
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -184,18 +185,8 @@ func (m *Machine) remove(ctx context.Context, status *pb.ClusterStatus, nodes []
 // removeInBreakGlassMode removes a lost node although object lock forbids it. Break-glass mode requires access to a
 // metaserver's folder, so on a machine without a metaserver it returns the original error, refused.
 func (m *Machine) removeInBreakGlassMode(ctx context.Context, node uint32, refused error) error {
-	d := m.disks.FindMetaFolder()
-	if d == nil {
-		return refused
-	}
-	certificate, err := m.disks.MetaFolderOf(d).Certificate()
-	if err != nil {
-		return errors.Join(refused, err)
-	}
-	cfg := m.cfg.Client
-	cfg.Endpoints, cfg.Cluster, cfg.TLS = m.addresses().Client, m.disks.Record().Cluster, certificate
-	own, err := client.Open(ctx, cfg)
-	if err != nil {
+	own, err := m.openAsMetaserver(ctx)
+	if own == nil {
 		return errors.Join(refused, err)
 	}
 	defer own.Close()
@@ -205,6 +196,31 @@ func (m *Machine) removeInBreakGlassMode(ctx context.Context, node uint32, refus
 	}
 	m.log.Warn("the cluster has object lock, so a lost node is removed in break-glass mode (last-resort); the audit log has it", "node", node)
 	return errors.Join(c.Remove(ctx, node, true), c.LastResort(ctx, true))
+}
+
+// Swap applies a plan with the certificate of this machine's metaserver.
+func (m *Machine) Swap(ctx context.Context, q giveup.Swap) (*pb.LayoutApplyAnswer, error) {
+	own, err := m.openAsMetaserver(ctx)
+	if own == nil {
+		return nil, cmp.Or(err, error(protocol.Errorf(protocol.Locked, "this machine has no metaserver")))
+	}
+	defer own.Close()
+	return admin.New(own).Apply(ctx, q.Plan, q.Reason)
+}
+
+// openAsMetaserver returns a client with the certificate of this machine's metaserver, or nil if there is none.
+func (m *Machine) openAsMetaserver(ctx context.Context) (*client.Client, error) {
+	d := m.disks.FindMetaFolder()
+	if d == nil {
+		return nil, nil
+	}
+	certificate, err := m.disks.MetaFolderOf(d).Certificate()
+	if err != nil {
+		return nil, err
+	}
+	cfg := m.cfg.Client
+	cfg.Endpoints, cfg.Cluster, cfg.TLS = m.addresses().Client, m.disks.Record().Cluster, certificate
+	return client.Open(ctx, cfg)
 }
 
 // nodesIn returns the members of a zone.

@@ -1,0 +1,100 @@
+//go:build scenarios
+
+package server
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ashlar/ashlar/integration/tier"
+)
+
+// The steps are those of docs/recover/disk.md, for a disk that still works.
+func TestADiskIsSwappedInASmallStore(t *testing.T) {
+	tier.Need(t, tier.Full)
+	for disks := 1; disks <= 4; disks++ {
+		for _, with := range []string{"nothing", "lock", "code", "encryption", "lock+code", "lock+encryption", "code+encryption", "lock+code+encryption"} {
+			if disks < 3 && strings.Contains(with, "code") { // The smallest code has three shards.
+				continue
+			}
+			t.Run(fmt.Sprintf("%d-%s", disks, with), func(t *testing.T) {
+				t.Parallel()
+				swapDisk(t, disks, func(feature string) bool { return strings.Contains(with, feature) })
+			})
+		}
+	}
+}
+
+func swapDisk(t *testing.T, disks int, has func(feature string) bool) {
+	m, copies := NewMachine(t, ashlar, nil), min(disks, 3)
+	line, create := []string{"old", "b", "c", "d"}[:disks], []string{"bucket", "create", "backups"}
+	if has("encryption") {
+		line = append(line, "--root-key-file", newRootKey(m))
+	}
+	if has("lock") {
+		create = append(create, "--lock", "--retention", "compliance:30d")
+	}
+	if has("code") {
+		create = append(create, "--code", fmt.Sprintf("%d+1", disks-1), "--code-writes", "on", "--block-size", "128KiB")
+	}
+	m.Start(line...)
+	awaitStatus(m, "the store is whole", func(s status) bool { return s.hasCopies(copies) && len(s.Blockservers) == disks })
+	m.Run(create...)
+	content := randomBytes(3 << 20)
+	must(t, os.WriteFile(filepath.Join(m.Dir, "file"), content, 0o600))
+	m.Run("put", "file", "backups/file")
+	// Without a new disk, a drain would take a copy away.
+	refuseDrain := func(folder string) {
+		if has("lock") && !has("code") && (disks == 2 || disks == 3) {
+			awaitRefusal(m, "add the new one first", "node", "drain", filepath.Join(m.Dir, folder))
+		}
+	}
+	refuseDrain("old")
+	m.Stop()
+
+	m.Start(append([]string{"new"}, line...)...)
+	awaitStatus(m, "the new disk is in use", func(s status) bool {
+		return len(s.Blockservers) == disks+1 && s.Blockservers[disks].State == "up" && s.hasCopies(min(disks+1, 3))
+	})
+	if has("lock") && disks < 3 { // An operator's login alone cannot take the new copy away.
+		thief := NewMachine(t, ashlar, nil)
+		thief.Run("login", m.JoinWords()[1], "--token", createToken(m, "admin"))
+		awaitRefusal(thief, "On the machine of a metaserver", "node", "drain", "1")
+	}
+	m.AwaitSuccess("node", "drain", filepath.Join(m.Dir, "old"), "--wait")
+	m.AwaitSuccess("node", "remove", filepath.Join(m.Dir, "old"))
+	if doctor, _ := m.Try("doctor", "-o", "json"); strings.Contains(doctor, "last-resort") {
+		t.Errorf("break-glass mode has stayed on: %s", doctor)
+	}
+	refuseDrain("b")
+	m.Stop()
+
+	must(t, os.RemoveAll(filepath.Join(m.Dir, "old")))
+	m.Start(append([]string{"new"}, line[1:]...)...)
+	awaitStatus(m, "the store has its former copies", func(s status) bool { return s.hasCopies(copies) })
+	m.Run("get", "backups/file", "back")
+	if !slices.Equal([]byte(readFile(t, filepath.Join(m.Dir, "back"))), content) {
+		t.Error("the object has other bytes")
+	}
+}
+
+func TestASmallStoreWithALockIsEncrypted(t *testing.T) {
+	tier.Need(t, tier.Full)
+	t.Parallel()
+	m := NewMachine(t, ashlar, nil)
+	m.Start("old1", "old2")
+	m.Run("bucket", "create", "backups", "--lock", "--retention", "compliance:30d")
+	must(t, os.WriteFile(filepath.Join(m.Dir, "file"), randomBytes(1<<20), 0o600))
+	m.Run("put", "file", "backups/file")
+	makeRecoveryKey(m)
+	m.Stop()
+	m.Start("old1", "old2", "new1", "new2", "--root-key-file", newRootKey(m))
+	awaitFinding(m, "plain-folders")
+	_, err := convert(m)
+	must(t, err)
+	awaitTwoCopies(m)
+}
