@@ -117,6 +117,7 @@ const (
 	PathSnapshotList     = "/v1/snapshot/list"
 	PathPastVersion      = "/v1/past/version"
 	PathPastCopy         = "/v1/past/copy"
+	PathRestorePreview   = "/v1/past/preview"
 	PathBucketSet        = "/v1/bucket/set"
 	PathBucketGet        = "/v1/bucket/get"
 	PathBucketCreate     = "/v1/bucket/create"

@@ -46,6 +46,7 @@ func TestWireNamesGolden(t *testing.T) {
 		{PathSnapshotList, "/v1/snapshot/list"},
 		{PathPastVersion, "/v1/past/version"},
 		{PathPastCopy, "/v1/past/copy"},
+		{PathRestorePreview, "/v1/past/preview"},
 		{PathBucketFork, "/v1/bucket/fork"},
 		{PathImport, "/v1/import"},
 		{PathReferences, "/v1/references"},

@@ -107,6 +107,7 @@ func nativeProbes(at *target, own string) (all []nativeProbe) {
 	add(protocol.PathFeedReader, alters, &pb.FeedReaderRequest{Bucket: b, Name: "reader", Step: pb.FeedReaderRequest_ADD})
 	add(protocol.PathSnapshotCreate, alters, &pb.SnapshotCreateRequest{Bucket: b, Name: "other", At: at.snapshot})
 	add(protocol.PathSnapshotDelete, alters, &pb.SnapshotDeleteRequest{Bucket: b, Name: "snap"})
+	add(protocol.PathRestorePreview, reads, &pb.RestorePreviewRequest{Bucket: b, Prefix: closed, At: at.snapshot}, &pb.RestorePreviewRequest{Bucket: b, At: at.snapshot})
 	add(protocol.PathPastCopy, alters,
 		&pb.CopyPastRequest{Bucket: b, Prefix: closed, At: at.snapshot, ToBucket: own, ToPrefix: "past/"},
 		&pb.CopyPastRequest{Bucket: b, Prefix: closed, At: at.snapshot, ToBucket: b, ToPrefix: closed, Restore: &pb.Restore{}})

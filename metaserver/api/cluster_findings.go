@@ -182,6 +182,11 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, maxAge ti
 	}); err != nil {
 		return nil, err
 	}
+	if facts.ExpiringByCount, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, func(r state.Reader, _ struct{}) ([]string, error) {
+		return state.BucketsExpiringByCount(r)
+	}); err != nil {
+		return nil, err
+	}
 	if facts.Codes, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, func(r state.Reader, _ struct{}) ([]*pb.CodeUse, error) {
 		return state.PresentCodes(r)
 	}); err != nil {

@@ -3,7 +3,9 @@ package api
 import (
 	"context"
 
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -16,6 +18,18 @@ func (a *API) copyPast(ctx context.Context, q *pb.CopyPastRequest) (*pb.CopyPref
 	}
 	a.cfg.Ended()
 	return &pb.CopyPrefixAnswer{Job: res.GetVersion()}, nil
+}
+
+// previewRestore returns one page of what a restore would do.
+func (a *API) previewRestore(ctx context.Context, q *pb.RestorePreviewRequest) (*pb.RestorePreviewAnswer, error) {
+	return read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, q, func(r state.Reader, q *pb.RestorePreviewRequest) (*pb.RestorePreviewAnswer, error) {
+		return state.PreviewRestore(r, q, a.cfg.Now().UnixMilli(), protocol.MaxListPage)
+	})
+}
+
+// needsOfRestorePreview asks for the rights to read what the preview compares, and for none to change it.
+func needsOfRestorePreview(d *decider, _ access.Action, q *pb.RestorePreviewRequest) error {
+	return d.inPast(q.GetBucket(), q.GetAt(), func() error { return d.require(requestsOfWholePast(q.GetBucket(), q.GetPrefix())...) })
 }
 
 func needsOfCopyPast(d *decider, _ access.Action, q *pb.CopyPastRequest) error {

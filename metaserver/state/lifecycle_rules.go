@@ -95,6 +95,22 @@ func ReadLifecycle(r Reader, bucket string) (*Lifecycle, error) {
 	return &Lifecycle{bucket: bucket, rules: c.Rules, start: row.Lifecycle}, nil
 }
 
+// BucketsExpiringByCount lists the buckets with versions and without a trash in which a rule expires versions by their
+// number alone.
+func BucketsExpiringByCount(r Reader) (buckets []string, err error) {
+	var candidates []string
+	err = scanRows(r, []byte{tableBuckets}, func(key []byte, row *record.Bucket) bool {
+		if row.Lifecycle != nil && row.Versioning != pb.Versioning_VERSIONING_OFF && row.TrashKeepMs == 0 {
+			candidates = append(candidates, string(key[1:]))
+		}
+		return true
+	})
+	return slices.DeleteFunc(candidates, func(bucket string) bool {
+		l, _ := ReadLifecycle(r, bucket) // The scan of the bucket reports damaged rules.
+		return l == nil || !slices.ContainsFunc(l.rules, func(rule lifecycle.Rule) bool { return rule.ExpiresByCount() })
+	}), err
+}
+
 // WalkLifecycles calls fn for each bucket that has rules, by name, with the version that stored them.
 func WalkLifecycles(r Reader, fn func(bucket string, stored protocol.Version)) error {
 	return scanRows(r, []byte{tableBuckets}, func(key []byte, row *record.Bucket) bool {

@@ -57,12 +57,7 @@ func (s *copyStep) copyObject(p pendingCopy, source *record.Object) (finished bo
 		s.full = true
 		return false
 	}
-	// In a restore, an object that is unchanged since the restored point in time is both source and target, so it needs
-	// no comparison.
-	same, known := old != nil && VersionFromPB(old.Version) == VersionFromPB(source.Version), true
-	if !same && old != nil && !to.Moves && s.hasAttributes(old, attributes) {
-		same, known = s.compareObjects(p, source, old)
-	}
+	same, known := s.compareTarget(p, source, old, attributes)
 	switch {
 	case same:
 		if table != nil && table.old == nil { // the copy is from before feature level 4
@@ -163,6 +158,20 @@ func (s *copyStep) removeSource(name string, source *record.Object, handedOver b
 		source.BlockCount = 0 // so no job takes references back
 	}
 	s.moved = append(s.moved, s.removeObject(s.job.Bucket, name, source, pb.TrashCause_TRASH_CAUSE_DELETED))
+}
+
+// compareTarget reports whether old, which may be nil, already is what a copy of source with these attributes would be.
+// known is as in compareObjects.
+func (s *copyStep) compareTarget(p pendingCopy, source, old *record.Object, attributes *pb.Attributes) (same, known bool) {
+	switch {
+	case old == nil:
+		return false, true
+	case VersionFromPB(old.Version) == VersionFromPB(source.Version): // In a restore, source and target can be one object.
+		return true, true
+	case s.job.Copy.Moves || !s.hasAttributes(old, attributes):
+		return false, true
+	}
+	return s.compareObjects(p, source, old)
 }
 
 // compareObjects reports whether old has the bytes and the metadata of source. Objects that

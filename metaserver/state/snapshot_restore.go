@@ -47,14 +47,10 @@ func (a *applier) copyPast(q *pb.CopyPastRequest) *record.Result {
 		return a.refuse(protocol.InvalidArgument, "%s is in the future, because the cluster's time is %s; give an earlier time",
 			text.Moment(at), text.Moment(pointintime.At(a.nowUnixMs).Version()))
 	}
-	job := &record.PrefixJob{
-		Bucket: q.Bucket, Prefix: q.Prefix,
-		Copy: &pb.PrefixCopy{ToBucket: q.ToBucket, ToPrefix: q.ToPrefix, At: VersionToPB(at), PastBucket: q.Bucket},
-	}
+	job := newPastJob(q)
 	if q.Restore == nil {
 		return a.beginPrefixJob(job, pb.AuditKind_AUDIT_KIND_PREFIX_COPY)
 	}
-	job.Copy.Restore = &pb.Restore{KeepsNew: q.Restore.KeepsNew, Undo: q.Restore.Undo}
 	deleted, err := a.findRestored(q.Bucket, q.At)
 	if err = cmp.Or(err, a.guardNewJob(job), a.guardRestore(job)); err == nil {
 		a.beginReturn(job, deleted) // A bucket that comes back has no snapshots, so nothing can refuse the next one.
@@ -66,6 +62,14 @@ func (a *applier) copyPast(q *pb.CopyPastRequest) *record.Result {
 		return a.refuseWith(err)
 	}
 	return a.storeNewJob(job, pb.AuditKind_AUDIT_KIND_RESTORE)
+}
+
+func newPastJob(q *pb.CopyPastRequest) *record.PrefixJob {
+	to := &pb.PrefixCopy{ToBucket: q.ToBucket, ToPrefix: q.ToPrefix, At: VersionToPB(VersionFromPB(q.At)), PastBucket: q.Bucket}
+	if q.Restore != nil {
+		to.Restore = &pb.Restore{KeepsNew: q.Restore.KeepsNew, Undo: q.Restore.Undo}
+	}
+	return &record.PrefixJob{Bucket: q.Bucket, Prefix: q.Prefix, Copy: to}
 }
 
 // guardRestore refuses a restore while another job changes the same names. The restore would spare what that job

@@ -133,6 +133,12 @@ func (r *Rule) ExpiresCurrent() bool { return r.Days > 0 || !r.Date.IsZero() }
 // ExpiresNoncurrent reports whether the rule has an action for noncurrent versions.
 func (r *Rule) ExpiresNoncurrent() bool { return r.NoncurrentDays > 0 || r.NewerVersions > 0 }
 
+// ExpiresByCount reports whether the rule is enabled and expires noncurrent versions however young they are. Whoever
+// may overwrite an object can then destroy its versions.
+func (r *Rule) ExpiresByCount() bool {
+	return !r.Disabled && r.NewerVersions > 0 && r.NoncurrentDays == 0
+}
+
 // lastDateMs is the last midnight of the year 9999.
 const lastDateMs = 253402214400000
 

@@ -23,6 +23,56 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type RestoreStep_Action int32
+
+const (
+	RestoreStep_UNCHANGED RestoreStep_Action = 0
+	RestoreStep_RESTORE   RestoreStep_Action = 1
+	// Unless the restore keeps new objects.
+	RestoreStep_DELETE RestoreStep_Action = 2
+)
+
+// Enum value maps for RestoreStep_Action.
+var (
+	RestoreStep_Action_name = map[int32]string{
+		0: "UNCHANGED",
+		1: "RESTORE",
+		2: "DELETE",
+	}
+	RestoreStep_Action_value = map[string]int32{
+		"UNCHANGED": 0,
+		"RESTORE":   1,
+		"DELETE":    2,
+	}
+)
+
+func (x RestoreStep_Action) Enum() *RestoreStep_Action {
+	p := new(RestoreStep_Action)
+	*p = x
+	return p
+}
+
+func (x RestoreStep_Action) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (RestoreStep_Action) Descriptor() protoreflect.EnumDescriptor {
+	return file_wire_prefix_proto_enumTypes[0].Descriptor()
+}
+
+func (RestoreStep_Action) Type() protoreflect.EnumType {
+	return &file_wire_prefix_proto_enumTypes[0]
+}
+
+func (x RestoreStep_Action) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use RestoreStep_Action.Descriptor instead.
+func (RestoreStep_Action) EnumDescriptor() ([]byte, []int) {
+	return file_wire_prefix_proto_rawDescGZIP(), []int{17, 0}
+}
+
 // DeletePrefixRequest starts to delete every existing object of a bucket whose name
 // begins with prefix; an empty prefix means all objects.
 type DeletePrefixRequest struct {
@@ -1065,6 +1115,272 @@ func (x *PrefixCancelAnswer) GetVersion() *Version {
 	return nil
 }
 
+// RestorePreviewRequest asks for one page of what a restore would do. It changes nothing.
+type RestorePreviewRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Bucket string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Prefix string                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// As in LookupRequest.
+	At *Version `protobuf:"bytes,3,opt,name=at,proto3" json:"at,omitempty"`
+	// The `next` of the previous page.
+	After         *RestoreCursor `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestorePreviewRequest) Reset() {
+	*x = RestorePreviewRequest{}
+	mi := &file_wire_prefix_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestorePreviewRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestorePreviewRequest) ProtoMessage() {}
+
+func (x *RestorePreviewRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_prefix_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestorePreviewRequest.ProtoReflect.Descriptor instead.
+func (*RestorePreviewRequest) Descriptor() ([]byte, []int) {
+	return file_wire_prefix_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *RestorePreviewRequest) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *RestorePreviewRequest) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *RestorePreviewRequest) GetAt() *Version {
+	if x != nil {
+		return x.At
+	}
+	return nil
+}
+
+func (x *RestorePreviewRequest) GetAfter() *RestoreCursor {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+// RestoreCursor says where a preview continues.
+type RestoreCursor struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The last name that is done.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// A page can end in the comparison of a large object. These are its version, and how many of its bytes are equal.
+	Comparing     *Version `protobuf:"bytes,2,opt,name=comparing,proto3" json:"comparing,omitempty"`
+	EqualBytes    uint64   `protobuf:"varint,3,opt,name=equal_bytes,json=equalBytes,proto3" json:"equal_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreCursor) Reset() {
+	*x = RestoreCursor{}
+	mi := &file_wire_prefix_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreCursor) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreCursor) ProtoMessage() {}
+
+func (x *RestoreCursor) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_prefix_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreCursor.ProtoReflect.Descriptor instead.
+func (*RestoreCursor) Descriptor() ([]byte, []int) {
+	return file_wire_prefix_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *RestoreCursor) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RestoreCursor) GetComparing() *Version {
+	if x != nil {
+		return x.Comparing
+	}
+	return nil
+}
+
+func (x *RestoreCursor) GetEqualBytes() uint64 {
+	if x != nil {
+		return x.EqualBytes
+	}
+	return 0
+}
+
+type RestorePreviewAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// By name. There may be none although more follow.
+	Steps   []*RestoreStep `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`
+	LeftOut *LeftOut       `protobuf:"bytes,2,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
+	// Set if more follows.
+	Next          *RestoreCursor `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestorePreviewAnswer) Reset() {
+	*x = RestorePreviewAnswer{}
+	mi := &file_wire_prefix_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestorePreviewAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestorePreviewAnswer) ProtoMessage() {}
+
+func (x *RestorePreviewAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_prefix_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestorePreviewAnswer.ProtoReflect.Descriptor instead.
+func (*RestorePreviewAnswer) Descriptor() ([]byte, []int) {
+	return file_wire_prefix_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *RestorePreviewAnswer) GetSteps() []*RestoreStep {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+func (x *RestorePreviewAnswer) GetLeftOut() *LeftOut {
+	if x != nil {
+		return x.LeftOut
+	}
+	return nil
+}
+
+func (x *RestorePreviewAnswer) GetNext() *RestoreCursor {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+// RestoreStep is what a restore does with one name.
+type RestoreStep struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Action RestoreStep_Action     `protobuf:"varint,1,opt,name=action,proto3,enum=ashlar.v1.RestoreStep_Action" json:"action,omitempty"`
+	Name   string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// Those of the object at the restore point, or else of the current one.
+	Size           uint64 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	ModifiedUnixMs int64  `protobuf:"varint,4,opt,name=modified_unix_ms,json=modifiedUnixMs,proto3" json:"modified_unix_ms,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *RestoreStep) Reset() {
+	*x = RestoreStep{}
+	mi := &file_wire_prefix_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreStep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreStep) ProtoMessage() {}
+
+func (x *RestoreStep) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_prefix_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreStep.ProtoReflect.Descriptor instead.
+func (*RestoreStep) Descriptor() ([]byte, []int) {
+	return file_wire_prefix_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *RestoreStep) GetAction() RestoreStep_Action {
+	if x != nil {
+		return x.Action
+	}
+	return RestoreStep_UNCHANGED
+}
+
+func (x *RestoreStep) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RestoreStep) GetSize() uint64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *RestoreStep) GetModifiedUnixMs() int64 {
+	if x != nil {
+		return x.ModifiedUnixMs
+	}
+	return 0
+}
+
 var File_wire_prefix_proto protoreflect.FileDescriptor
 
 const file_wire_prefix_proto_rawDesc = "" +
@@ -1152,7 +1468,31 @@ const file_wire_prefix_proto_rawDesc = "" +
 	"\x13PrefixCancelRequest\x12$\n" +
 	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\"B\n" +
 	"\x12PrefixCancelAnswer\x12,\n" +
-	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversionB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
+	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\x9b\x01\n" +
+	"\x15RestorePreviewRequest\x12\x16\n" +
+	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
+	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\"\n" +
+	"\x02at\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\x02at\x12.\n" +
+	"\x05after\x18\x04 \x01(\v2\x18.ashlar.v1.RestoreCursorR\x05after\"v\n" +
+	"\rRestoreCursor\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
+	"\tcomparing\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\tcomparing\x12\x1f\n" +
+	"\vequal_bytes\x18\x03 \x01(\x04R\n" +
+	"equalBytes\"\xa1\x01\n" +
+	"\x14RestorePreviewAnswer\x12,\n" +
+	"\x05steps\x18\x01 \x03(\v2\x16.ashlar.v1.RestoreStepR\x05steps\x12-\n" +
+	"\bleft_out\x18\x02 \x01(\v2\x12.ashlar.v1.LeftOutR\aleftOut\x12,\n" +
+	"\x04next\x18\x03 \x01(\v2\x18.ashlar.v1.RestoreCursorR\x04next\"\xc8\x01\n" +
+	"\vRestoreStep\x125\n" +
+	"\x06action\x18\x01 \x01(\x0e2\x1d.ashlar.v1.RestoreStep.ActionR\x06action\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\x04R\x04size\x12(\n" +
+	"\x10modified_unix_ms\x18\x04 \x01(\x03R\x0emodifiedUnixMs\"0\n" +
+	"\x06Action\x12\r\n" +
+	"\tUNCHANGED\x10\x00\x12\v\n" +
+	"\aRESTORE\x10\x01\x12\n" +
+	"\n" +
+	"\x06DELETE\x10\x02B-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
 
 var (
 	file_wire_prefix_proto_rawDescOnce sync.Once
@@ -1166,50 +1506,63 @@ func file_wire_prefix_proto_rawDescGZIP() []byte {
 	return file_wire_prefix_proto_rawDescData
 }
 
-var file_wire_prefix_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_wire_prefix_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_wire_prefix_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_wire_prefix_proto_goTypes = []any{
-	(*DeletePrefixRequest)(nil), // 0: ashlar.v1.DeletePrefixRequest
-	(*DeletePrefixAnswer)(nil),  // 1: ashlar.v1.DeletePrefixAnswer
-	(*CopyPrefixRequest)(nil),   // 2: ashlar.v1.CopyPrefixRequest
-	(*CopyPrefixAnswer)(nil),    // 3: ashlar.v1.CopyPrefixAnswer
-	(*PrefixCopy)(nil),          // 4: ashlar.v1.PrefixCopy
-	(*ForkJob)(nil),             // 5: ashlar.v1.ForkJob
-	(*LeftOut)(nil),             // 6: ashlar.v1.LeftOut
-	(*BucketReturn)(nil),        // 7: ashlar.v1.BucketReturn
-	(*CopyFailure)(nil),         // 8: ashlar.v1.CopyFailure
-	(*PrefixListRequest)(nil),   // 9: ashlar.v1.PrefixListRequest
-	(*PrefixJobInfo)(nil),       // 10: ashlar.v1.PrefixJobInfo
-	(*PrefixListAnswer)(nil),    // 11: ashlar.v1.PrefixListAnswer
-	(*PrefixCancelRequest)(nil), // 12: ashlar.v1.PrefixCancelRequest
-	(*PrefixCancelAnswer)(nil),  // 13: ashlar.v1.PrefixCancelAnswer
-	(*Call)(nil),                // 14: ashlar.v1.Call
-	(*Version)(nil),             // 15: ashlar.v1.Version
-	(*Restore)(nil),             // 16: ashlar.v1.Restore
+	(RestoreStep_Action)(0),       // 0: ashlar.v1.RestoreStep.Action
+	(*DeletePrefixRequest)(nil),   // 1: ashlar.v1.DeletePrefixRequest
+	(*DeletePrefixAnswer)(nil),    // 2: ashlar.v1.DeletePrefixAnswer
+	(*CopyPrefixRequest)(nil),     // 3: ashlar.v1.CopyPrefixRequest
+	(*CopyPrefixAnswer)(nil),      // 4: ashlar.v1.CopyPrefixAnswer
+	(*PrefixCopy)(nil),            // 5: ashlar.v1.PrefixCopy
+	(*ForkJob)(nil),               // 6: ashlar.v1.ForkJob
+	(*LeftOut)(nil),               // 7: ashlar.v1.LeftOut
+	(*BucketReturn)(nil),          // 8: ashlar.v1.BucketReturn
+	(*CopyFailure)(nil),           // 9: ashlar.v1.CopyFailure
+	(*PrefixListRequest)(nil),     // 10: ashlar.v1.PrefixListRequest
+	(*PrefixJobInfo)(nil),         // 11: ashlar.v1.PrefixJobInfo
+	(*PrefixListAnswer)(nil),      // 12: ashlar.v1.PrefixListAnswer
+	(*PrefixCancelRequest)(nil),   // 13: ashlar.v1.PrefixCancelRequest
+	(*PrefixCancelAnswer)(nil),    // 14: ashlar.v1.PrefixCancelAnswer
+	(*RestorePreviewRequest)(nil), // 15: ashlar.v1.RestorePreviewRequest
+	(*RestoreCursor)(nil),         // 16: ashlar.v1.RestoreCursor
+	(*RestorePreviewAnswer)(nil),  // 17: ashlar.v1.RestorePreviewAnswer
+	(*RestoreStep)(nil),           // 18: ashlar.v1.RestoreStep
+	(*Call)(nil),                  // 19: ashlar.v1.Call
+	(*Version)(nil),               // 20: ashlar.v1.Version
+	(*Restore)(nil),               // 21: ashlar.v1.Restore
 }
 var file_wire_prefix_proto_depIdxs = []int32{
-	14, // 0: ashlar.v1.DeletePrefixRequest.call:type_name -> ashlar.v1.Call
-	15, // 1: ashlar.v1.DeletePrefixAnswer.job:type_name -> ashlar.v1.Version
-	14, // 2: ashlar.v1.CopyPrefixRequest.call:type_name -> ashlar.v1.Call
-	15, // 3: ashlar.v1.CopyPrefixAnswer.job:type_name -> ashlar.v1.Version
-	8,  // 4: ashlar.v1.PrefixCopy.failures:type_name -> ashlar.v1.CopyFailure
-	15, // 5: ashlar.v1.PrefixCopy.at:type_name -> ashlar.v1.Version
-	16, // 6: ashlar.v1.PrefixCopy.restore:type_name -> ashlar.v1.Restore
-	6,  // 7: ashlar.v1.PrefixCopy.left_out:type_name -> ashlar.v1.LeftOut
-	7,  // 8: ashlar.v1.PrefixCopy.bucket_return:type_name -> ashlar.v1.BucketReturn
-	5,  // 9: ashlar.v1.PrefixCopy.fork:type_name -> ashlar.v1.ForkJob
-	15, // 10: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
-	15, // 11: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
-	15, // 12: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
-	4,  // 13: ashlar.v1.PrefixJobInfo.copy:type_name -> ashlar.v1.PrefixCopy
-	10, // 14: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
-	15, // 15: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
-	15, // 16: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
-	15, // 17: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	19, // 0: ashlar.v1.DeletePrefixRequest.call:type_name -> ashlar.v1.Call
+	20, // 1: ashlar.v1.DeletePrefixAnswer.job:type_name -> ashlar.v1.Version
+	19, // 2: ashlar.v1.CopyPrefixRequest.call:type_name -> ashlar.v1.Call
+	20, // 3: ashlar.v1.CopyPrefixAnswer.job:type_name -> ashlar.v1.Version
+	9,  // 4: ashlar.v1.PrefixCopy.failures:type_name -> ashlar.v1.CopyFailure
+	20, // 5: ashlar.v1.PrefixCopy.at:type_name -> ashlar.v1.Version
+	21, // 6: ashlar.v1.PrefixCopy.restore:type_name -> ashlar.v1.Restore
+	7,  // 7: ashlar.v1.PrefixCopy.left_out:type_name -> ashlar.v1.LeftOut
+	8,  // 8: ashlar.v1.PrefixCopy.bucket_return:type_name -> ashlar.v1.BucketReturn
+	6,  // 9: ashlar.v1.PrefixCopy.fork:type_name -> ashlar.v1.ForkJob
+	20, // 10: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
+	20, // 11: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
+	20, // 12: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
+	5,  // 13: ashlar.v1.PrefixJobInfo.copy:type_name -> ashlar.v1.PrefixCopy
+	11, // 14: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
+	20, // 15: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
+	20, // 16: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
+	20, // 17: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
+	20, // 18: ashlar.v1.RestorePreviewRequest.at:type_name -> ashlar.v1.Version
+	16, // 19: ashlar.v1.RestorePreviewRequest.after:type_name -> ashlar.v1.RestoreCursor
+	20, // 20: ashlar.v1.RestoreCursor.comparing:type_name -> ashlar.v1.Version
+	18, // 21: ashlar.v1.RestorePreviewAnswer.steps:type_name -> ashlar.v1.RestoreStep
+	7,  // 22: ashlar.v1.RestorePreviewAnswer.left_out:type_name -> ashlar.v1.LeftOut
+	16, // 23: ashlar.v1.RestorePreviewAnswer.next:type_name -> ashlar.v1.RestoreCursor
+	0,  // 24: ashlar.v1.RestoreStep.action:type_name -> ashlar.v1.RestoreStep.Action
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_wire_prefix_proto_init() }
@@ -1224,13 +1577,14 @@ func file_wire_prefix_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_prefix_proto_rawDesc), len(file_wire_prefix_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   14,
+			NumEnums:      1,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_wire_prefix_proto_goTypes,
 		DependencyIndexes: file_wire_prefix_proto_depIdxs,
+		EnumInfos:         file_wire_prefix_proto_enumTypes,
 		MessageInfos:      file_wire_prefix_proto_msgTypes,
 	}.Build()
 	File_wire_prefix_proto = out.File

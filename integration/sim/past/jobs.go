@@ -84,6 +84,7 @@ func (w *world) deleteAndRestore(bucket string) {
 }
 
 func (w *world) startJob(j job, c *record.Command) (accepted bool) {
+	w.checkPreview(c.GetCopyPast())
 	r := w.apply(c)
 	if r.Kind == 0 {
 		j.id = state.VersionFromPB(r.Version)

@@ -22,7 +22,7 @@ func TestEveryMomentEqualsTheModel(t *testing.T) {
 		"update-bucket", "create-snapshot", "delete-snapshot", "empty-trash", "trim-past", "unreference", "start-generation",
 		"restore done", "restore of a deleted bucket done", "copy of the past done", "copy of a published snapshot done", "job lapsed", "later write spared", "deleted by a restore",
 		"published snapshot read", "change of a published snapshot", "snapshot in use",
-		"scheduled snapshot taken", "scheduled snapshot pruned", "kept for its hour", "kept for its use",
+		"scheduled snapshot taken", "scheduled snapshot pruned", "kept for its hour", "kept for its use", "preview compared",
 	}
 	for _, event := range seeded.RunSeeds(t, past.Run, *first, *seeds, events) {
 		t.Errorf("never happened: %s", event)
@@ -39,7 +39,7 @@ func TestEverySecondEqualsTheModelOrIsRefused(t *testing.T) {
 	}
 	events := []string{
 		"second read", "second incomplete", "second from the trash", "second restored", "version expired", "clock set",
-		"delete-versions", "undelete", "create-snapshot", "import",
+		"delete-versions", "undelete", "create-snapshot", "import", "preview compared",
 	}
 	for _, event := range seeded.RunSeeds(t, run, *first, cmp.Or(*seeds, tier.Pick[uint64](8, 60, 2000)), events) {
 		t.Errorf("never happened: %s", event)

@@ -255,9 +255,9 @@ func (w *secondsWorld) restoreSecond() {
 		return
 	}
 	before := w.versions(w.bucket)
-	begun := w.apply(&record.Command{Body: &record.Command_CopyPast{CopyPast: &pb.CopyPastRequest{
-		Bucket: w.bucket, At: at, ToBucket: w.bucket, Restore: &pb.Restore{},
-	}}})
+	q := &pb.CopyPastRequest{Bucket: w.bucket, At: at, ToBucket: w.bucket, Restore: &pb.Restore{}}
+	w.checkPreview(q)
+	begun := w.apply(&record.Command{Body: &record.Command_CopyPast{CopyPast: q}})
 	if begun.Kind != 0 {
 		if len(before) > 0 {
 			w.Fail("restore", "second %d can be read, and not restored: %s", second, begun.Detail)

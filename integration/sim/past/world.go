@@ -17,6 +17,7 @@
 //   - published: a published snapshot equals the model and refuses changes. A snapshot in use cannot be deleted.
 //   - schedule: a schedule takes one snapshot in each interval, and deletes exactly those of its snapshots that nothing
 //     retains.
+//   - preview: the preview of a restore says what the restore does.
 //   - freed: when all snapshots and objects are deleted and the time has passed, nothing is left.
 //   - state: the invariants of package state hold.
 //

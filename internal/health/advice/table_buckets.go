@@ -22,6 +22,11 @@ var (
 		cause:  "A bucket has reached the limit of snapshots, so its schedule takes no more.",
 		remedy: "Delete snapshots that you no longer need.",
 	})
+	VersionsExpireByCount = define(Kind{
+		code: "versions-expire-by-count", severity: note, topic: topicBuckets, page: "use/versioning.md#delete-versions",
+		cause:  "A bucket without a trash has a rule with `keep-noncurrent` and no period, so overwrites can destroy its versions.",
+		remedy: "Add `expire-noncurrent-after` to the rule, or turn on the trash.",
+	})
 	FolderInTwoForms = define(Kind{
 		code: "folder-in-two-forms", severity: warning, topic: topicBuckets, page: "reference/s3-differences.md#names-that-begin-with-a-slash",
 		cause:  "A bucket that drops leading slashes has the same folder twice, as in `/a/` and `a/`. S3 clients cannot list the one with the slash.",

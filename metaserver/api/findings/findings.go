@@ -157,6 +157,8 @@ type Facts struct {
 	Converting []Converting
 	// FullSchedules are the buckets with a snapshot schedule that have reached the limit of snapshots.
 	FullSchedules []string
+	// ExpiringByCount are the buckets in which overwrites can destroy versions through a lifecycle rule.
+	ExpiringByCount []string
 	// HeldFeeds are the change feeds with registered readers. FeedBytes is the size of all feeds.
 	HeldFeeds []*pb.FeedInfo
 	FeedBytes uint64
@@ -243,6 +245,7 @@ func List(f Facts) []*pb.Finding {
 	j.judgeSetups()
 	j.judgeBreakGlass()
 	j.judgeSchedules()
+	j.noteExpiryByCount()
 	j.judgeEncryption()
 	j.noteRecoveryKey()
 	j.noteAuthority()

@@ -226,6 +226,7 @@ func TestList(t *testing.T) {
 		{"scrub-late", func(f *Facts) {
 			f.Nodes[0].Node.Scrub = &pb.Scrub{UnverifiedUnixMs: ago(20 * 24 * time.Hour), WithinSeconds: 14 * 86400}
 		}, warning, "for 20 days; it should verify all within 14 days", "ashlar scrub start"},
+		{"versions-expire-by-count", func(f *Facts) { f.ExpiringByCount = []string{"docs"} }, note, "a stolen key", "`ashlar lifecycle show docs`"},
 		{"snapshot-schedule-stopped", func(f *Facts) { f.FullSchedules = []string{"docs"} }, warning, "1 bucket has 1000 snapshots", "`ashlar snapshot list docs`"},
 		{"bucket-nearly-full", func(f *Facts) {
 			f.Quotas = map[string]float64{"logs": 0.9, "docs": 0.899, "mail": 1.25}

@@ -17,3 +17,13 @@ func (j *judge) judgeSchedules() {
 			countThatHave(uint64(len(full)), "bucket"), protocol.MaxSnapshots, strings.Join(full[:min(len(full), maxNamed)], ", "))
 	}
 }
+
+// noteExpiryByCount is for rules that S3 clients have set, because a response cannot warn them.
+func (j *judge) noteExpiryByCount() {
+	if buckets := j.ExpiringByCount; len(buckets) > 0 {
+		next := steps{advice.Show("show the rules", "lifecycle", "show", buckets[0]), advice.Read("add `expire-noncurrent-after` to the rule, or turn on the trash")}
+		j.add(advice.VersionsExpireByCount, "", next,
+			"%s a lifecycle rule that expires versions by their number alone, so a stolen key can destroy them by overwriting: %s",
+			countThatHave(uint64(len(buckets)), "bucket"), strings.Join(buckets[:min(len(buckets), maxNamed)], ", "))
+	}
+}

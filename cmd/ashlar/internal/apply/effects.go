@@ -10,7 +10,7 @@ import (
 )
 
 // WarnOfEffects says what changes that were made mean together with the other settings of their buckets: that a bucket
-// is public, that visitors are not served, or that expiry frees no space.
+// is public, that visitors are not served, or that expiry frees no space or exposes versions.
 func WarnOfEffects(ctx context.Context, c *client.Client, changes []Change) (warnings []string) {
 	for _, change := range changes {
 		var found []string
@@ -19,8 +19,8 @@ func WarnOfEffects(ctx context.Context, c *client.Client, changes []Change) (war
 			if change.Kind == "bucket" {
 				found = report.WarnOfPublic(ctx, c, change.Name)
 			}
-		case "lifecycle", "versioning":
-			found = []string{ReadHidingWarning(ctx, c, change.Name)}
+		case "lifecycle", "versioning", "lock", "trash":
+			found = ReadRuleWarnings(ctx, c, change.Name)
 		}
 		for _, warning := range found {
 			if warning != "" && !slices.Contains(warnings, warning) {
@@ -31,14 +31,14 @@ func WarnOfEffects(ctx context.Context, c *client.Client, changes []Change) (war
 	return warnings
 }
 
-// ReadHidingWarning is WarnOfHiding for the stored rules. It returns "" if c cannot read them.
-func ReadHidingWarning(ctx context.Context, c *client.Client, bucket string) string {
+// ReadRuleWarnings is WarnOfRules for the stored rules. It returns none if c cannot read them.
+func ReadRuleWarnings(ctx context.Context, c *client.Client, bucket string) []string {
 	b, err := c.Bucket(ctx, bucket)
 	if err != nil || b.Lifecycle.IsZero() {
-		return ""
+		return nil
 	}
 	rules, _ := c.Lifecycle(ctx, bucket)
-	return WarnOfHiding(b, rules)
+	return WarnOfRules(b, rules)
 }
 
 // warnOfAbsentBuckets names the buckets of grants that neither the file nor the cluster has.

@@ -25,11 +25,35 @@ func WarnOfHiding(b client.Bucket, c lifecycle.Config) string {
 	if len(ids) == 0 || !hasVersions(b) {
 		return ""
 	}
+	return fmt.Sprintf("the bucket %s has versions, so expiry only hides them behind delete markers, and frees no space (rules: %s); "+
+		"to delete versions a week after they are hidden or overwritten, add a rule with `expire-noncurrent-after: 7d` and without `keep-noncurrent`", b.Name, joinRuleIDs(ids))
+}
+
+// WarnOfCounting names the rules through which overwrites destroy versions, because they expire them by their number alone.
+func WarnOfCounting(b client.Bucket, c lifecycle.Config) string {
+	var ids []string
+	for _, r := range c.Named().Rules {
+		if r.ExpiresByCount() {
+			ids = append(ids, protocol.Quote(r.ID))
+		}
+	}
+	if len(ids) == 0 || !hasVersions(b) || b.TrashKeep > 0 {
+		return ""
+	}
+	return fmt.Sprintf("the bucket %s expires versions by their number alone, so ransomware or a stolen key can destroy them within minutes by overwriting (rules: %s); "+
+		"add `expire-noncurrent-after: 30d` beside `keep-noncurrent`, or run `ashlar bucket set %[1]s --trash 30d`", b.Name, joinRuleIDs(ids))
+}
+
+// WarnOfRules returns the results of WarnOfHiding and WarnOfCounting that are not empty.
+func WarnOfRules(b client.Bucket, c lifecycle.Config) []string {
+	return slices.DeleteFunc([]string{WarnOfHiding(b, c), WarnOfCounting(b, c)}, func(warning string) bool { return warning == "" })
+}
+
+func joinRuleIDs(ids []string) string {
 	if len(ids) > maxNamedRules {
 		ids = append(ids[:maxNamedRules], "and more")
 	}
-	return fmt.Sprintf("the bucket %s has versions, so expiry only hides them behind delete markers, and frees no space (rules: %s); "+
-		"to delete versions a week after they are hidden or overwritten, add a rule with `expire-noncurrent-after: 7d` and without `keep-noncurrent`", b.Name, strings.Join(ids, ", "))
+	return strings.Join(ids, ", ")
 }
 
 // DeletesData reports whether a rule deletes an object or a version, and does not only hide it.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/protocol/lifecycle"
 )
 
 func TestVersions(t *testing.T) {
@@ -72,7 +73,8 @@ func TestSnapshots(t *testing.T) {
 	s.Get(s.url("", "prefix", "f/", "at", time.Now().Add(time.Hour).Format(time.RFC3339))).Expect(400, "in the future")
 	s.Get(s.url("", "at", "tuesday")).Expect(404)
 
-	review := s.Get(s.url("/restore", "at", "monday")).Expect(200, "2 to restore 1 to delete 1 unchanged", "delete f/new")
+	must(t, s.Client.SetLifecycle(t.Context(), "docs", lifecycle.Config{Rules: []lifecycle.Rule{{Prefix: "f/", Days: 30}}}))
+	review := s.Get(s.url("/restore", "at", "monday")).Expect(200, "2 to restore 1 to delete 1 unchanged", "delete f/new", "once they are 30 days old")
 	s.Post(s.link(review, "/restore")).Expect(400)
 	undo := findAll(s.Post(s.link(review, "/restore"), "confirm", "docs").Expect(200), `restore the snapshot ([^"]*)"`)[0]
 	s.awaitJobs()

@@ -206,6 +206,8 @@ func testExpiryWithVersions(s settingsSite) {
 	tried := s.submit(s.Get(s.url("/rule")), "id", "logs", "expire-after", "3").Expect(200, "only hides").ExpectNo("permanently")
 	s.submit(tried, "save", "").Expect(200, "Saved the rule", "frees no space")
 	s.submit(s.Get(s.url("/rule", "id", "logs")), "expire-noncurrent-after", "7").Expect(200, "permanently").ExpectNo("only hides")
+	counted := s.submit(s.Get(s.url("/rule")), "id", "last3", "keep-noncurrent", "3").Expect(200, "a stolen key can destroy")
+	s.submit(counted, "save", "").Expect(200, "versions at risk")
 }
 
 func testNothingIsDropped(s settingsSite) {

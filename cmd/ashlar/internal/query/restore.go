@@ -1,17 +1,17 @@
 package query
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"iter"
-	"maps"
+	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/backup/pointintime"
+	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // KeepVersion creates a snapshot at a version, unless an earlier call has, and returns its name. The name is empty if
@@ -58,67 +58,45 @@ const (
 	Delete    Action = "delete"
 )
 
-// PlanRestore calls fn, in name order, for each object below prefix that exists now or existed at the metadata version
-// at. fn receives the object of that version, or else the current one. An error from fn stops the
-// iteration. opts apply to both the past and the current listing.
-func PlanRestore(
-	ctx context.Context, c *client.Client, bucket, prefix string, at client.Version, fn func(Action, *client.Object) error, opts ...client.Option,
-) error {
-	opts = append(opts, client.WithPrefix(prefix))
-	return pairByName(c.List(ctx, bucket, append(opts, client.At(at))...), unlessDeleted(c.List(ctx, bucket, opts...)), func(past, current *client.Object) error {
-		switch {
-		case past == nil:
-			return fn(Delete, current)
-		case current != nil && looksUnchanged(past, current):
-			return fn(Unchanged, past)
-		}
-		return fn(Restore, past)
-	})
+var actions = map[pb.RestoreStep_Action]Action{pb.RestoreStep_UNCHANGED: Unchanged, pb.RestoreStep_RESTORE: Restore, pb.RestoreStep_DELETE: Delete}
+
+// Plan has what PlanRestore has found beside its steps.
+type Plan struct {
+	LeftOut client.LeftOut
+	// IsPartial means that the time was over before the last name.
+	IsPartial bool
 }
 
-// unlessDeleted treats a missing bucket as empty.
-func unlessDeleted(entries iter.Seq2[client.Entry, error]) iter.Seq2[client.Entry, error] {
-	return func(yield func(client.Entry, error) bool) {
-		for e, err := range entries {
-			if errors.Is(err, client.ErrNoSuchBucket) || !yield(e, err) {
-				return
+// PlanRestore asks the cluster what a restore would do. It calls fn, in name order, for each object below prefix that
+// exists now or existed at the version at, with the name, size and date of that time, or else the current ones. An error
+// from fn ends it. It asks for no more pages after end, unless that is zero.
+func PlanRestore(
+	ctx context.Context, c *client.Client, bucket, prefix string, at client.Version, end time.Time, fn func(Action, *client.Object) error,
+) (plan Plan, err error) {
+	q := &pb.RestorePreviewRequest{Bucket: bucket, Prefix: prefix, At: pbversion.To(at)}
+	for {
+		var page pb.RestorePreviewAnswer
+		if err := c.Ask(ctx, protocol.PathRestorePreview, q, &page); errors.Is(err, client.ErrNotFound) && strings.Contains(err.Error(), protocol.PathRestorePreview) {
+			return plan, protocol.Errorf(protocol.Unsupported,
+				"a metaserver's release is too old to preview a restore; upgrade all metaservers, or use the command of their release")
+		} else if err != nil {
+			return plan, err
+		}
+		for _, s := range page.Steps {
+			if err := fn(actions[s.Action], &client.Object{Name: s.Name, Size: int64(s.Size), Modified: time.UnixMilli(s.ModifiedUnixMs)}); err != nil {
+				return plan, err
 			}
 		}
-	}
-}
-
-// looksUnchanged approximates the restore job's comparison from a listing, which has neither blocks nor tags.
-func looksUnchanged(past, current *client.Object) bool {
-	return past.Version == current.Version ||
-		!past.Digest.IsZero() && past.Digest == current.Digest && past.ContentType == current.ContentType && maps.Equal(past.UserMetadata, current.UserMetadata)
-}
-
-// pairByName calls fn for each name of two listings. The object of a listing that lacks the name is nil.
-func pairByName(left, right iter.Seq2[client.Entry, error], fn func(left, right *client.Object) error) error {
-	pullLeft, stopLeft := iter.Pull2(left)
-	defer stopLeft()
-	pullRight, stopRight := iter.Pull2(right)
-	defer stopRight()
-	var failed error
-	next := func(pull func() (client.Entry, error, bool)) *client.Object {
-		e, err, more := pull()
-		if failed = cmp.Or(failed, err); !more {
-			return nil
-		}
-		return &e.Object
-	}
-	for l, r := next(pullLeft), next(pullRight); failed == nil && (l != nil || r != nil); {
-		switch {
-		case r == nil || l != nil && l.Name < r.Name:
-			failed = fn(l, nil)
-			l = next(pullLeft)
-		case l == nil || r.Name < l.Name:
-			failed = fn(nil, r)
-			r = next(pullRight)
-		default:
-			failed = fn(l, r)
-			l, r = next(pullLeft), next(pullRight)
+		sum, more := &plan.LeftOut, page.LeftOut
+		sum.Tags += more.GetTags()
+		sum.ACL += more.GetAcl()
+		sum.Owner += more.GetOwner()
+		sum.Retention += more.GetRetention()
+		sum.LegalHold += more.GetLegalHold()
+		q.After = page.Next
+		plan.IsPartial = page.Next != nil
+		if isLate := !end.IsZero() && time.Now().After(end); page.Next == nil || isLate {
+			return plan, nil
 		}
 	}
-	return failed
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
 	"github.com/ashlar/ashlar/internal/backup/carry"
-	"github.com/ashlar/ashlar/internal/pacing/outage"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -42,21 +41,12 @@ func CopyObject(
 	}), nil
 }
 
-// PreviewRestore returns what the restored version of an object would lack. It retries temporary errors.
-func PreviewRestore(ctx context.Context, c *client.Client, from client.Source) (leftOut []*carry.VersionProperty, err error) {
-	err = outage.ForCluster(c).Do(ctx, func() (err error) {
-		leftOut, err = previewCopy(ctx, c, carry.Restore, from, from.Bucket)
-		return err
-	})
-	return leftOut, err
-}
-
 // previewCopy returns the properties that a copy into the bucket would lose, except those that depend on the caller or
 // on the bucket's history.
-func previewCopy(ctx context.Context, c *client.Client, path *carry.Path, from client.Source, bucket string) ([]*carry.VersionProperty, error) {
+func previewCopy(ctx context.Context, c *client.Client, from client.Source, bucket string) ([]*carry.VersionProperty, error) {
 	source, err := statSource(ctx, c, from)
-	keepsAccess := from.Bucket == bucket && (from.At.IsZero() || path == carry.Restore)
-	return slices.DeleteFunc(findAtRisk(path, source), func(p *carry.VersionProperty) bool {
+	keepsAccess := from.Bucket == bucket && from.At.IsZero()
+	return slices.DeleteFunc(findAtRisk(carry.Copy, source), func(p *carry.VersionProperty) bool {
 		switch p {
 		case carry.Tags:
 			return !source.TagsHidden

@@ -117,14 +117,14 @@ func (m *mover) copyObject(ctx context.Context, p pair, to location.Object) erro
 	var leftOut []*carry.VersionProperty
 	o, err := storeOnce(ctx, m.Client, to.Bucket, name, func() (o client.Object, err error) {
 		if m.DryRun {
-			leftOut, err = previewCopy(ctx, m.Client, carry.Copy, from, to.Bucket)
+			leftOut, err = previewCopy(ctx, m.Client, from, to.Bucket)
 		} else {
 			o, leftOut, err = CopyObject(ctx, m.Client, carry.Copy, from, to.Bucket, name)
 		}
 		return o, err
 	}, func(o client.Object) bool {
 		var err error
-		leftOut, err = previewCopy(ctx, m.Client, carry.Copy, from, to.Bucket)
+		leftOut, err = previewCopy(ctx, m.Client, from, to.Bucket)
 		return err == nil && m.isCopied(pair{p.name, p.source, &o})
 	})
 	switch {

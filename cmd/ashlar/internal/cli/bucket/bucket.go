@@ -242,8 +242,8 @@ func printChangedBucket(ctx context.Context, a *app.App, c *client.Client, b cli
 	if change.Settings != nil || change.WebsiteSnapshot != nil {
 		cmdutil.PrintWarnings(a, report.WarnOfPublic(ctx, c, b.Name))
 	}
-	if change.Versioning == client.VersioningEnabled || change.ObjectLock {
-		cmdutil.WarnUnlessEmpty(a, apply.ReadHidingWarning(ctx, c, b.Name))
+	if change.Versioning == client.VersioningEnabled || change.ObjectLock || change.TrashKeep != nil {
+		cmdutil.PrintWarnings(a, apply.ReadRuleWarnings(ctx, c, b.Name))
 	}
 	if change.Code != nil || change.AutoCode || change.CodeWrites != nil || change.Redundancy != nil {
 		cmdutil.NoteChangedCode(ctx, a, c, b)

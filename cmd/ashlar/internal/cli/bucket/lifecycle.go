@@ -114,7 +114,7 @@ func noteEffects(ctx context.Context, a *app.App, c *client.Client, bucket strin
 	if err != nil {
 		return
 	}
-	cmdutil.WarnUnlessEmpty(a, apply.WarnOfHiding(b, rules))
+	cmdutil.PrintWarnings(a, apply.WarnOfRules(b, rules))
 	if b.TrashKeep == 0 && apply.DeletesData(b, rules) {
 		a.Screen.Notef("%s has no trash, so what the rules delete is gone permanently; `ashlar bucket set %[1]s --trash 7d` gives you time to undo a wrong rule", bucket)
 	}
@@ -155,7 +155,7 @@ func lifecycleShowCommand(a *app.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				cmdutil.WarnUnlessEmpty(a, apply.ReadHidingWarning(cmd.Context(), c, cmdutil.BucketArgument(args)))
+				cmdutil.PrintWarnings(a, apply.ReadRuleWarnings(cmd.Context(), c, cmdutil.BucketArgument(args)))
 				return printRules(a, rules)
 			})
 		},

@@ -14,15 +14,11 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/backup/carry"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
-
-// maxInspected bounds the objects whose locks and ACLs a dry run reads, because each takes requests of its own.
-const maxInspected = 10_000
 
 type restoreFlags struct {
 	keepNew, noUndo, noWait, dryRun bool
@@ -111,6 +107,11 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 		}
 		return id, err
 	})
+	isRunning := job == nil && err == nil
+	if isRunning || job != nil && job.Objects > 0 {
+		restored := query.Restored{Bucket: o.Bucket, Prefix: o.Below(), HasVersions: job != nil && job.Copy.BucketReturn != nil}
+		cmdutil.PrintWarnings(a, query.WarnOfExpiry(ctx, c, restored))
+	}
 	if job == nil {
 		return err
 	}
@@ -190,20 +191,13 @@ func releaseMoment(ctx context.Context, a *app.App, c *client.Client, bucket, na
 func (f *restoreFlags) preview(ctx context.Context, a *app.App, c *client.Client, o location.Object, at client.Version, when time.Time) error {
 	var sum report.Restored
 	recent := query.RecentWrites{Before: when}
-	err := query.PlanRestore(ctx, c, o.Bucket, o.Below(), at, func(action query.Action, object *client.Object) error {
+	plan, err := query.PlanRestore(ctx, c, o.Bucket, o.Below(), at, time.Time{}, func(action query.Action, object *client.Object) error {
 		recent.Add(action, object)
 		switch {
 		case action == query.Unchanged:
 			sum.Unchanged++
 			return nil
 		case action == query.Restore:
-			if sum.Restored < maxInspected {
-				leftOut, err := transfer.PreviewRestore(ctx, c, client.Source{Bucket: o.Bucket, Name: object.Name, At: at})
-				if err != nil {
-					return err
-				}
-				sum.LeftOut = carry.Count(sum.LeftOut, leftOut)
-			}
 			sum.Restored, sum.Bytes = sum.Restored+1, sum.Bytes+uint64(object.Size)
 		case f.keepNew:
 			return nil
@@ -216,10 +210,9 @@ func (f *restoreFlags) preview(ctx context.Context, a *app.App, c *client.Client
 		a.Screen.Printf("%-7s  %s\n", action, text.SafeName(object.Name))
 		return nil
 	})
-	cmdutil.PreviewLeftOut(a, carry.Restore, sum.LeftOut)
-	if sum.Restored > maxInspected {
-		a.Screen.Notef("ashlar: only the first %s were checked for locks and grants that stay behind; name a folder to check others",
-			text.Count(maxInspected, "object"))
+	cmdutil.PreviewLeftOut(a, carry.Restore, plan.LeftOut)
+	if sum.Restored > 0 {
+		cmdutil.PrintWarnings(a, query.WarnOfExpiry(ctx, c, query.Restored{Bucket: o.Bucket, Prefix: o.Below()}))
 	}
 	if warning := carry.QuotaWarning(ctx, c, o.Bucket, client.Amount{Objects: int64(sum.Restored), Bytes: int64(sum.Bytes)}); warning != "" {
 		a.Screen.Notef("ashlar: %s: %s", o.Bucket, warning)

@@ -10,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/backup/carry"
@@ -56,6 +57,8 @@ func UndeleteCommand(a *app.App) *cobra.Command {
 				if err != nil {
 					return explainNoTrash(cmd.Context(), c, o.Bucket, err)
 				}
+				restored := query.Restored{Bucket: o.Bucket, Prefix: o.Key, IsObject: true, HasVersions: f.versionID != "" && done.VersionID == f.versionID}
+				cmdutil.PrintWarnings(a, query.WarnOfExpiry(cmd.Context(), c, restored))
 				return printUndeleted(a, o, done)
 			})
 		},

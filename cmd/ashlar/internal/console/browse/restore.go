@@ -1,7 +1,6 @@
 package browse
 
 import (
-	"errors"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
@@ -21,6 +20,7 @@ type restoreView struct {
 	// IsPartial means that the comparison did not reach the end in time.
 	IsPartial bool
 	Recent    query.RecentWrites
+	Warnings  []string
 }
 
 type restoreStep struct {
@@ -50,13 +50,7 @@ func reviewRestore(r *web.Request) error {
 		return err
 	}
 	v := restoreView{place: p, Prefix: param(r, "prefix"), Recent: query.RecentWrites{Before: p.Moment.Time}}
-	var reached string
-	err = query.PlanRestore(r.Context(), r.Client, p.Bucket, v.Prefix, p.Moment.Version, func(action query.Action, o *client.Object) error {
-		// Stop if either of the two compared listings has run out of time. The remaining entries of the other would
-		// wrongly appear as changes.
-		if reached != "" {
-			return errOutOfTime
-		}
+	plan, err := query.PlanRestore(r.Context(), r.Client, p.Bucket, v.Prefix, p.Moment.Version, time.Now().Add(scanTime), func(action query.Action, o *client.Object) error {
 		v.Recent.Add(action, o)
 		switch action {
 		case query.Unchanged:
@@ -71,14 +65,16 @@ func reviewRestore(r *web.Request) error {
 			v.Steps = append(v.Steps, restoreStep{action == query.Delete, *o})
 		}
 		return nil
-	}, limitScan(&reached))
-	if v.IsPartial = reached != ""; err != nil && !errors.Is(err, errOutOfTime) {
+	})
+	if err != nil {
 		return err
+	}
+	v.IsPartial = plan.IsPartial
+	if v.Restored > 0 || v.IsPartial {
+		v.Warnings = query.WarnOfExpiry(r.Context(), r.Client, query.Restored{Bucket: p.Bucket, Prefix: v.Prefix})
 	}
 	return p.render(r, "restore.html", "snapshots", v)
 }
-
-var errOutOfTime = errors.New("the page has timed out")
 
 // restorePrefix does the same as `ashlar snapshot restore`, and always first takes a snapshot with which the restore
 // can be undone.

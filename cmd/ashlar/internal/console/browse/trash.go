@@ -5,6 +5,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -80,7 +81,11 @@ func undelete(r *web.Request) error {
 	if param(r, "from") == "trash" {
 		next = web.BucketURL(bucket, "/trash", "q", param(r, "q"))
 	}
-	return r.Done(next, "Restored "+toastName(name))
+	said := "Restored " + toastName(name)
+	if len(query.WarnOfExpiry(r.Context(), r.Client, query.Restored{Bucket: bucket, Prefix: name, IsObject: true})) > 0 {
+		said += ". A lifecycle rule may expire it again"
+	}
+	return r.Done(next, said)
 }
 
 func emptyTrash(r *web.Request) error {

@@ -34,8 +34,8 @@ type review struct {
 	IsRepeated bool
 	// Warnings name prefixes that look like a pattern or a list.
 	Warnings []string
-	// Hiding names the rules that free no space. Deletes is set if a rule does more than hide objects.
-	Hiding     string
+	// Effects are those of apply.WarnOfRules. Deletes is set if a rule does more than hide objects.
+	Effects    []string
 	Deletes    bool
 	isAccepted bool
 }
@@ -65,7 +65,7 @@ func reviewRules(r *web.Request, s storedRules) (v review, err error) {
 	}
 	digest := sha256.Sum256(encoded)
 	v = review{Bucket: s.Bucket, Digest: hex.EncodeToString(digest[:]), IsRepeated: r.PostForm.Has("save"), Warnings: apply.WarnOfLifecycle(s.Config)}
-	v.Hiding, v.Deletes = s.Hiding(), apply.DeletesData(s.Bucket, s.Config)
+	v.Effects, v.Deletes = apply.WarnOfRules(s.Bucket, s.Config), apply.DeletesData(s.Bucket, s.Config)
 	savesTried := v.IsRepeated && r.PostFormValue("tried") == v.Digest
 	if savesTried && r.PostForm.Has("confirm") {
 		v.isAccepted = true
@@ -110,7 +110,7 @@ func showDryRun(r *web.Request) error {
 	}
 	v := review{Bucket: b, Deletes: true}
 	if s, err := readRules(r); err == nil { // A dry run needs no permission to read the rules.
-		v.Hiding, v.Deletes = s.Hiding(), apply.DeletesData(b, s.Config)
+		v.Effects, v.Deletes = apply.WarnOfRules(b, s.Config), apply.DeletesData(b, s.Config)
 	}
 	if err := v.try(r, nil); err != nil {
 		return err

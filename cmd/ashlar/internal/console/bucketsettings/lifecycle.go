@@ -45,6 +45,9 @@ func readShownRules(r *web.Request) (storedRules, error) {
 // Hiding names the rules that free no space, or is "".
 func (s storedRules) Hiding() string { return apply.WarnOfHiding(s.Bucket, s.Config) }
 
+// Counting names the rules through which overwrites destroy versions, or is "".
+func (s storedRules) Counting() string { return apply.WarnOfCounting(s.Bucket, s.Config) }
+
 func (s storedRules) find(id string) (int, error) {
 	at := slices.IndexFunc(s.Rules, func(rule lifecycle.Rule) bool { return rule.ID == id })
 	if at < 0 {

@@ -1,0 +1,48 @@
+package query
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// maxExpiryWarnings bounds the rules that WarnOfExpiry names.
+const maxExpiryWarnings = 5
+
+// Restored says what a restore or an undelete brings back.
+type Restored struct {
+	Bucket, Prefix string
+	// IsObject is set if Prefix is a whole name, and HasVersions if noncurrent versions come back with their dates.
+	IsObject, HasVersions bool
+}
+
+// WarnOfExpiry names the lifecycle rules that may expire again what is restored, or none if c cannot read them.
+func WarnOfExpiry(ctx context.Context, c *client.Client, what Restored) (warnings []string) {
+	rules, _ := c.Lifecycle(ctx, what.Bucket)
+	for _, r := range rules.Named().Rules {
+		isBelow := !what.IsObject && !r.Disabled && strings.HasPrefix(r.Prefix, what.Prefix)
+		var effect string
+		switch {
+		case !r.Covers(what.Prefix) && !isBelow:
+			continue
+		case r.Days > 0:
+			effect = "objects that it selects again, once they are " + text.Count(uint64(r.Days), "day") + " old"
+		case r.Date.After(time.Now()):
+			effect = "objects that it selects again, on " + text.Time(r.Date)
+		case r.ExpiresCurrent():
+			effect = "objects that it selects again at its next scan, because its date has passed"
+		case r.ExpiresNoncurrent() && what.HasVersions:
+			effect = "noncurrent versions that it selects again, perhaps at its next scan"
+		default:
+			continue
+		}
+		warnings = append(warnings, fmt.Sprintf("the lifecycle rule %s will expire the restored %s; to keep them, change the rule (`ashlar lifecycle show %s`)",
+			protocol.Quote(r.ID), effect, what.Bucket))
+	}
+	return warnings[:min(len(warnings), maxExpiryWarnings)]
+}

@@ -1,0 +1,64 @@
+package past
+
+import (
+	"maps"
+	"testing"
+
+	"github.com/ashlar/ashlar/integration/sim/seeded"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// putParts stores an object without a digest, with one page for each part.
+func (w *world) putParts(name string, parts ...string) {
+	session, upload := seeded.IDOf(w.newName("session")), seeded.IDOf(w.newName("upload"))
+	opened, sequence := w.apply(&record.Command{Body: &record.Command_OpenSession{OpenSession: &record.OpenSession{Session: session}}}).Version, uint64(0)
+	call := func() *pb.Call {
+		sequence++
+		return &pb.Call{Session: session, Opened: opened, Sequence: sequence, LowestUnacked: sequence}
+	}
+	mustApply := func(c *record.Command) {
+		if r := w.apply(c); r.Kind != 0 {
+			w.Fail("put", "%v: %s", c, r.Detail)
+		}
+	}
+	mustApply(&record.Command{Body: &record.Command_CreateUpload{CreateUpload: &record.CreateUpload{Call: call(), Upload: upload, Bucket: buckets[0]}}})
+	for i, part := range parts {
+		hash, present := protocol.HashOf([]byte(part)), w.m.Version()
+		w.numbers++
+		mustApply(&record.Command{Body: &record.Command_AppendUpload{AppendUpload: &pb.UploadAppendRequest{
+			Call: call(), Upload: upload, Page: uint32(i), Blocks: &pb.Blocks{Hashes: hash[:], PlainSizes: []uint32{1}, StoredSizes: []uint32{1}},
+			Claims: []*pb.Claim{{Node: 1, Incarnation: 1, Ack: uint64(w.numbers), Generation: present.Generation, Counter: present.Counter}},
+		}}})
+	}
+	mustApply(&record.Command{Body: &record.Command_Commit{Commit: &pb.CommitRequest{
+		Call: call(), Bucket: buckets[0], Name: name, Upload: upload, Size: uint64(len(parts)),
+	}}})
+}
+
+// The random runs have neither objects of many pages nor tags.
+func TestPreviewComparesPartsAndTags(t *testing.T) {
+	w := newWorld(1, state.Open)
+	w.setTrash(buckets[0], true)
+	w.upgrade()
+	for _, name := range []string{"a", "a/1", "b"} {
+		w.putParts(name, "1", "2", "3", "4", "5")
+	}
+	q := &pb.CopyPastRequest{Bucket: buckets[0], At: state.VersionToPB(w.m.Version()), ToBucket: buckets[0], Restore: &pb.Restore{}}
+	w.putParts("a", "1", "2", "3", "4", "5")
+	w.putParts("a/1", "1", "2", "3", "4", "x")
+	w.putParts("b", "1", "2", "3", "4", "5")
+	w.apply(&record.Command{Body: &record.Command_SetAttributes{SetAttributes: &pb.AttributesRequest{
+		Bucket: buckets[0], Name: "b", Change: &pb.AttributeChange{ReplaceTags: true, Tags: &pb.Tags{Tags: []*pb.Meta{{Key: "k", Value: "v"}}}},
+	}}})
+	w.checkPreview(q)
+	_, changes, err := w.preview(q)
+	if want := map[string]pb.RestoreStep_Action{"a/1": pb.RestoreStep_RESTORE, "b": pb.RestoreStep_RESTORE}; err != nil || !maps.Equal(changes, want) {
+		t.Errorf("the preview has %v, %v", changes, err)
+	}
+	if w.Failure != "" || w.Counts["preview compared"] == 0 || w.Counts["preview paused in an object"] == 0 {
+		t.Error(w.Failure, w.Counts)
+	}
+}
