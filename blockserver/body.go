@@ -6,7 +6,6 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/ashlar/ashlar/internal/disk/directio"
 	"github.com/ashlar/ashlar/internal/logging/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -25,24 +24,13 @@ func (b *body) release() { b.lease.release() }
 // buffer grows with the bytes that have arrived, not with the declared length. So a client
 // that declares much and sends little takes little memory.
 func (s *Server) readBody(ctx *fasthttp.RequestCtx, limit int) (*body, error) {
-	return s.readBodyAt(ctx, limit, 0)
-}
-
-// readBodyAt is readBody for a body that will lie at this offset of a file. A large one gets the same offset within a
-// page of its buffer, so that a direct write needs no copy.
-func (s *Server) readBodyAt(ctx *fasthttp.RequestCtx, limit, offset int) (*body, error) {
 	declared := ctx.Request.Header.ContentLength()
 	if declared > limit {
 		return nil, tooLarge(limit)
 	}
 	defer rpc.BeginSpan(ctx, trace.Client).End()
 	from := rpc.Body(ctx)
-	skip := 0
-	if declared >= directio.MinSize {
-		skip = offset % directio.PageSize
-	}
-	want := skip + declared
-	first := min(want, leaseSizes[1])
+	want, first := declared, min(declared, leaseSizes[1])
 	if declared < 0 {
 		want, first = limit+1, leaseSizes[0]
 	}
@@ -50,7 +38,7 @@ func (s *Server) readBodyAt(ctx *fasthttp.RequestCtx, limit, offset int) (*body,
 	if err != nil {
 		return nil, err
 	}
-	n := skip
+	n := 0
 	for err == nil && n < want {
 		if n == len(l.buf) {
 			if l, err = s.memory.grow(l); err != nil {
@@ -59,11 +47,11 @@ func (s *Server) readBodyAt(ctx *fasthttp.RequestCtx, limit, offset int) (*body,
 		}
 		n, err = readInto(from, l.buf[:min(want, len(l.buf))], n)
 	}
-	if err = checkWhole(n-skip, declared, limit, err); err != nil {
+	if err = checkWhole(n, declared, limit, err); err != nil {
 		l.release()
 		return nil, err
 	}
-	return &body{l.buf[skip:n], l}, nil
+	return &body{l.buf[:n], l}, nil
 }
 
 // readInto reads into buf from index n on until it is full or the stream ends.

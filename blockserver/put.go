@@ -9,7 +9,6 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/blockserver/store"
-	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/internal/block/parity"
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/internal/logging/trace"
@@ -43,7 +42,7 @@ func (s *Server) putBlock(ctx *fasthttp.RequestCtx, h protocol.Hash) error {
 	if err != nil {
 		return err
 	}
-	body, err := s.readBodyAt(ctx, maxBodySize(&r), inprocess.FramesOffset(r.PlainSize))
+	body, err := s.readBody(ctx, maxBodySize(&r))
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/ashlar/ashlar/client/internal/cut"
 	"github.com/ashlar/ashlar/internal/block/blockindex"
 	"github.com/ashlar/ashlar/internal/block/blockzstd"
-	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -117,14 +116,13 @@ func (p *put) lateClaimHandler(pg *page, b *block) func(protocol.Claim) {
 // budget.
 func (c *Client) compressPiece(h protocol.Hash, pc *cut.Piece, level blockzstd.Level) *blocks.EncodedBlock {
 	size := len(pc.Plain)
-	body, buffer := c.buffers.GetPlaced(blocks.MaxEncoded(size), inprocess.FramesOffset(size))
-	body = c.codec.EncodeAt(body, pc.Plain, level)
+	body := c.codec.EncodeAt(c.buffers.Get(blocks.MaxEncoded(size))[:0], pc.Plain, level)
 	c.buffers.Put(pc.Plain)
 	pc.Plain = nil
-	encodedBlock := &blocks.EncodedBlock{Hash: h, Plain: size, Body: body, Buffer: buffer, PageHashes: pc.PageHashes}
+	encodedBlock := &blocks.EncodedBlock{Hash: h, Plain: size, Body: body, PageHashes: pc.PageHashes}
 	encodedBlock.Free = func() {
 		if !encodedBlock.IsLent() {
-			c.buffers.Put(encodedBlock.Buffer)
+			c.buffers.Put(encodedBlock.Body)
 		}
 		c.putBudget.Release(pc.Cost)
 	}
@@ -137,10 +135,10 @@ func (c *Client) compactBlock(b *blocks.EncodedBlock, pc *cut.Piece) {
 	if 2*c.putBudget.CostOf(len(b.Body)) > pc.Cost {
 		return
 	}
-	body, buffer := c.buffers.GetPlaced(len(b.Body), inprocess.FramesOffset(b.Plain))
-	body = append(body, b.Body...)
-	c.buffers.Put(b.Buffer)
-	b.Body, b.Buffer = body, buffer
+	body := c.buffers.Get(len(b.Body))
+	copy(body, b.Body)
+	c.buffers.Put(b.Body)
+	b.Body = body
 	c.putBudget.Shrink(pc, cap(body))
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"github.com/ashlar/ashlar/client/internal/blocks"
 	"github.com/ashlar/ashlar/internal/block/blockzstd"
-	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/internal/block/parity"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -64,12 +63,11 @@ func (p *put) storeStripe(ctx context.Context, pg *page, g *group) error {
 // frameParity encodes a parity block without trying to compress it, and releases plain.
 func (c *Client) frameParity(plain []byte) *blocks.EncodedBlock {
 	defer c.buffers.Put(plain)
-	body, buffer := c.buffers.GetPlaced(blockzstd.RawSize(len(plain)), inprocess.FileHeaderSize) // It has no page hashes.
-	body = blockzstd.AppendRaw(body, plain)
-	encoded := &blocks.EncodedBlock{Hash: protocol.HashOf(plain), Plain: len(plain), Body: body, Buffer: buffer}
+	body := blockzstd.AppendRaw(c.buffers.Get(blockzstd.RawSize(len(plain)))[:0], plain)
+	encoded := &blocks.EncodedBlock{Hash: protocol.HashOf(plain), Plain: len(plain), Body: body}
 	encoded.Free = func() {
 		if !encoded.IsLent() {
-			c.buffers.Put(encoded.Buffer)
+			c.buffers.Put(body)
 		}
 	}
 	return encoded

@@ -44,16 +44,12 @@ func chooseDirectLimits(system *unix.Statfs_t, file *unix.Statx_t) directio.Limi
 }
 
 // WriteDirect implements directio.File.
-func (f realFile) WriteDirect(p []byte, offset int64) error {
-	if !directio.IsAligned(p) {
-		aligned, release := directio.Clone(p)
-		defer release()
-		p = aligned
-	}
+func (f realFile) WriteDirect(b *directio.Buffer, offset int64) error {
+	defer b.Release()
 	if err := f.setDirect(true); err != nil {
 		return fmt.Errorf("%w: %w", directio.ErrRefused, err)
 	}
-	_, err := f.WriteAt(p, offset) // It continues after a short write.
+	_, err := f.WriteAt(b.Data, offset) // It continues after a short write.
 	if failed := f.setDirect(false); failed != nil {
 		return failed
 	}

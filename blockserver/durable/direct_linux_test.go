@@ -53,7 +53,11 @@ func TestARefusedDirectWriteLeavesTheFileUsable(t *testing.T) {
 	if direct.DirectLimits().Unit == 0 {
 		t.Skip("this needs ext4 or XFS")
 	}
-	if err := direct.WriteDirect(content, 0); !errors.Is(err, directio.ErrRefused) {
+	buffer, err := directio.Copy(content)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := direct.WriteDirect(buffer, 0); !errors.Is(err, directio.ErrRefused) {
 		t.Errorf("the direct write returns %v", err)
 	}
 	if _, err := file.WriteAt(content, 0); err != nil {

@@ -6,6 +6,9 @@ import (
 	"github.com/ashlar/ashlar/internal/disk/directio"
 )
 
+// maxDirectWrites bounds the direct writes of one disk, each of which has a copy of its block in memory. Others wait.
+const maxDirectWrites = 4
+
 // writeBlock writes a block file. prefix is what precedes the frames. If the file is large, and nobody is likely to read
 // it soon, most of it bypasses the page cache.
 func (t *tmpFile) writeBlock(prefix []byte, p encodedBlock) error {
@@ -24,6 +27,8 @@ func (t *tmpFile) writeBlock(prefix []byte, p encodedBlock) error {
 	if from >= to || p.warm && d.fresh.spend(int64(size)) {
 		return t.write(prefix, p.stored)
 	}
+	d.directWrites <- struct{}{}
+	defer func() { <-d.directWrites }()
 	// The file is written in three parts. Preallocation keeps them together on the disk.
 	err := t.file.Allocate(int64(size))
 	if errors.Is(err, errors.ErrUnsupported) {
@@ -50,7 +55,10 @@ func (t *tmpFile) writeBlock(prefix []byte, p encodedBlock) error {
 // writeDirect writes part past the page cache. If the system refuses, the disk uses the page cache from now on.
 func (t *tmpFile) writeDirect(file directio.File, offset int64, part []byte) error {
 	d := t.disk
-	err := file.WriteDirect(part, offset)
+	buffer, err := directio.Copy(part)
+	if err == nil {
+		err = file.WriteDirect(buffer, offset)
+	}
 	switch {
 	case errors.Is(err, directio.ErrRefused):
 		d.log.Debug("blocks are written through the page cache", "path", d.path, "err", err)

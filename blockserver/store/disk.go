@@ -64,6 +64,8 @@ type disk struct {
 	// directLimits is nil until the first large block is written. writtenDirectly counts bytes (direct.go).
 	directLimits    atomic.Pointer[directio.Limits]
 	writtenDirectly atomic.Uint64
+	// directWrites has an element for each running direct write.
+	directWrites chan struct{}
 
 	// keys unlock the disk. folder and names are nil if it is unencrypted (encryption.go).
 	keys   atrest.Keys

@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"path"
-	"slices"
 	"sync"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/store/blockfile"
-	"github.com/ashlar/ashlar/internal/disk/directio"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -112,15 +110,14 @@ func (d *disk) newHeader(p encodedBlock, v protocol.Version, cluster protocol.ID
 // encryptBlock returns p with its body encrypted for this disk, or unchanged if the disk is unencrypted. It encrypts
 // into a new buffer, because other disks and other stores of the process may share p's buffer. The caller must call
 // release.
-func (d *disk) encryptBlock(p encodedBlock, head blockfile.Header) (sealed encodedBlock, release func()) {
+func (d *disk) encryptBlock(p encodedBlock) (sealed encodedBlock, release func()) {
 	if d.key() == nil {
 		return p, func() {}
 	}
 	buf := buffers.Get(len(p.stored))
-	buf.Data = slices.Grow(buf.Data, int(head.FileSize())+directio.PageSize)
-	body := blockfile.SealBody(d.key(), p.hash, p.index, p.stored, directio.Place(buf.Data, blockfile.HeaderSize))
+	buf.Data = blockfile.SealBody(d.key(), p.hash, p.index, p.stored, buf.Data)
 	sealed, release = p, sync.OnceFunc(func() { buffers.Put(buf) })
-	sealed.index, sealed.stored, sealed.written = nil, body, func() {
+	sealed.index, sealed.stored, sealed.written = nil, buf.Data, func() {
 		if release(); p.written != nil {
 			p.written()
 		}

@@ -235,7 +235,7 @@ func (s *Store) storeOnDisk(d *disk, adm *admission, p encodedBlock, v protocol.
 	}
 	d.acks.raiseHighestSeen(v)
 	adm.noteWrite(v)
-	p, release := d.encryptBlock(p, head)
+	p, release := d.encryptBlock(p)
 	defer release()
 	job, err := d.writeBlockFile(p, head)
 	if err != nil {

@@ -63,8 +63,10 @@ func (f *file) WriteAt(p []byte, off int64) (n int, err error) {
 func (f *file) DirectLimits() directio.Limits { return directio.Limits{Unit: directio.PageSize} }
 
 // WriteDirect implements directio.File.
-func (f *file) WriteDirect(p []byte, off int64) (err error) {
+func (f *file) WriteDirect(b *directio.Buffer, off int64) (err error) {
+	defer b.Release()
 	defer f.fs.beginOp(VerbWriteDirect, f.name, &err)()
+	p := b.Data
 	switch {
 	case err == ErrCrashed:
 		return err

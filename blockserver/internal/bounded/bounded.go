@@ -298,17 +298,13 @@ func (f file) DirectLimits() (limits directio.Limits) {
 	return limits
 }
 
-// WriteDirect implements directio.File. It makes one call for all of p, because a hard disk would seek between pieces.
-func (f file) WriteDirect(p []byte, at int64) error {
+// WriteDirect implements directio.File. The call owns b, so it needs no copy.
+func (f file) WriteDirect(b *directio.Buffer, at int64) error {
 	inner, ok := f.inner.(directio.File)
 	if !ok {
 		return directio.ErrRefused
 	}
-	own, release := directio.Clone(p)
-	return f.fs.do(callTicks, func() error {
-		defer release()
-		return inner.WriteDirect(own, at)
-	})
+	return f.fs.do(callTicks, func() error { return inner.WriteDirect(b, at) })
 }
 
 func (f file) Size() (int64, error) { return call(f.fs, callTicks, f.inner.Size) }

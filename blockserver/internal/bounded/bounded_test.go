@@ -52,9 +52,10 @@ func (f stallingFile) ReadAt(p []byte, at int64) (int, error) {
 
 func (f stallingFile) DirectLimits() directio.Limits { return directio.Limits{Unit: directio.PageSize} }
 
-func (f stallingFile) WriteDirect(p []byte, _ int64) error {
+func (f stallingFile) WriteDirect(b *directio.Buffer, _ int64) error {
+	defer b.Release()
 	f.disk.wait()
-	f.disk.written <- string(p)
+	f.disk.written <- string(b.Data)
 	return nil
 }
 
@@ -132,11 +133,11 @@ func TestHungDirectWriteKeepsItsOwnBytes(t *testing.T) {
 		}
 		file, buffer := must(f.Open("file")), []byte("first")
 		disk.isStalled.Store(true)
-		if err := file.(directio.File).WriteDirect(buffer, 0); !errors.Is(err, ErrHung) {
+		if err := file.(directio.File).WriteDirect(must(directio.Copy(buffer)), 0); !errors.Is(err, ErrHung) {
 			t.Errorf("the write returns %v", err)
 		}
 		copy(buffer, "other")
-		directio.Clone(buffer) // This would reuse a buffer that was released too early.
+		must(directio.Copy(buffer)) // This would reuse a buffer that was released too early.
 		close(disk.resume)
 		if got := <-disk.written; got != "first" {
 			t.Errorf("the late write has %q", got)

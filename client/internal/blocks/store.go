@@ -30,8 +30,6 @@ type EncodedBlock struct {
 	Hash  protocol.Hash
 	Plain int
 	Body  []byte
-	// Buffer is the pooled memory in which Body lies.
-	Buffer []byte
 	// PageHashes are precomputed hashes for the block's index, so that a blockserver in this process need not hash the
 	// data again. They may be nil.
 	PageHashes blockindex.Hashes

@@ -16,7 +16,6 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/disk/directio"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -344,25 +343,6 @@ func TestPace(t *testing.T) {
 	}
 	if p.hedgeDelay() != minHedgeDelay || p.budget != hedgeBurst {
 		t.Errorf("patience %v, budget %d", p.hedgeDelay(), p.budget)
-	}
-}
-
-func TestPlacedBuffers(t *testing.T) {
-	const offset = 220
-	var b Buffers
-	for _, n := range []int{1000, directio.MinSize, MaxEncoded(4 << 20), MaxEncoded(protocol.MaxBlockSize)} {
-		placed, buffer := b.GetPlaced(n, offset)
-		if len(placed) > 0 || cap(placed) < n || n >= directio.MinSize && !directio.IsAligned(placed[directio.PageSize-offset:n]) {
-			t.Errorf("%d bytes: length %d, capacity %d, address %p", n, len(placed), cap(placed), placed)
-		}
-		isReused := false
-		for range 20 { // A sync.Pool may lose what it was given.
-			b.Put(buffer)
-			isReused = isReused || &b.Get(n)[0] == &buffer[0]
-		}
-		if !isReused {
-			t.Errorf("the buffer for %d bytes does not return to its pool", n)
-		}
 	}
 }
 

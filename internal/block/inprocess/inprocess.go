@@ -61,18 +61,6 @@ type Block struct {
 	Pass string
 }
 
-// FileHeaderSize is the offset of the frames in an unencrypted block file without an index.
-const FileHeaderSize = 76
-
-// FramesOffset returns the offset of the frames in the unencrypted file of a block with PageHashes. Frames that are
-// placed for it (directio.Place) reach the disk without a copy.
-func FramesOffset(plainSize int) int {
-	if plainSize < blockindex.MinBlockSize {
-		return FileHeaderSize
-	}
-	return FileHeaderSize + blockindex.Size(plainSize)
-}
-
 // Node is a blockserver in this process. Its methods are safe for concurrent use. They take no context, because a disk
 // that hangs cannot be interrupted: a caller that stops waiting must leave its buffer to the call. That buffer is
 // charged to the blockserver. If it were charged to the client's memory budget, one such disk would stop all puts.

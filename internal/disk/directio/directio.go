@@ -1,8 +1,8 @@
-// Package directio describes writes that bypass the page cache (O_DIRECT), and lays out memory for them.
+// Package directio describes writes that bypass the page cache (O_DIRECT), and provides their memory.
 //
-// A direct write saves the kernel a copy, and the allocation and eviction of pages. The device reads the caller's
-// memory, so a byte's address must equal its offset in the file, modulo [PageSize]. Whoever fills a buffer arranges that
-// with [Place]. It is only an optimization: a [File] copies bytes that lie elsewhere.
+// A direct write saves the kernel the allocation, writeback and eviction of pages. The device reads the process's memory,
+// which must be aligned. It should also be contiguous: 4 MiB of the Go heap are up to a thousand scattered pages, which
+// halves the throughput of some virtual disks. So the bytes are copied to a [Buffer] in huge pages.
 //
 // A direct write makes nothing durable. The device may cache the bytes, and the file system has yet to record them, so
 // the file needs the same sync as after any other write.
@@ -10,14 +10,11 @@ package directio
 
 import (
 	"errors"
-	"slices"
-	"unsafe"
-
-	"github.com/ashlar/ashlar/internal/block/bufferpool"
+	"sync"
 )
 
 const (
-	// PageSize is the alignment of memory for direct writes.
+	// PageSize is the least alignment of a direct write.
 	PageSize = 4 << 10
 	// MinSize is the size of the smallest file for which a direct write saves more than its system calls cost.
 	MinSize = 512 << 10
@@ -25,7 +22,7 @@ const (
 
 // ErrRefused means that the system has not accepted a direct write, which is no fault of the disk. The content of the
 // range is undefined, so the caller must write all of it again through the page cache.
-var ErrRefused = errors.New("the file system refuses direct writes")
+var ErrRefused = errors.New("the system refuses direct writes")
 
 // Limits says which direct writes a file system takes. The zero value means none.
 type Limits struct {
@@ -39,27 +36,31 @@ type Limits struct {
 type File interface {
 	// DirectLimits returns the limits of the file's file system.
 	DirectLimits() Limits
-	// WriteDirect writes all of p at this offset, or fails. No other call may use the file meanwhile.
-	WriteDirect(p []byte, offset int64) error
+	// WriteDirect writes all of b at this offset, or fails. No other call may use the file meanwhile. It takes over b,
+	// and releases it when the disk is done with it, which is after the return if the disk hangs.
+	WriteDirect(b *Buffer, offset int64) error
 }
 
-// Place returns an empty slice within buf, for the bytes from this offset of a file on. The capacity of buf must be at
-// least PageSize, and that of the result is PageSize less.
-func Place(buf []byte, offset int) []byte {
-	skip := int((uintptr(offset) - addressOf(buf)) % PageSize)
-	return buf[skip : skip : skip+cap(buf)-PageSize]
+// Buffer is the memory of one direct write.
+type Buffer struct {
+	// Data is valid until Release. It may lie outside the Go heap, so it does not keep the Buffer alive.
+	Data []byte
 }
 
-// IsAligned reports whether p begins at a multiple of PageSize.
-func IsAligned(p []byte) bool { return addressOf(p)%PageSize == 0 }
+var buffers sync.Pool
 
-func addressOf(p []byte) uintptr { return uintptr(unsafe.Pointer(unsafe.SliceData(p))) }
-
-var buffers bufferpool.Pool
-
-// Clone returns an aligned copy of p. release gives its memory back for reuse.
-func Clone(p []byte) (aligned []byte, release func()) {
-	buf := buffers.Get(len(p))
-	buf.Data = slices.Grow(buf.Data, len(p)+PageSize)
-	return append(Place(buf.Data, 0), p...), func() { buffers.Put(buf) }
+// Copy returns a Buffer with the bytes of p. The error is ErrRefused.
+func Copy(p []byte) (b *Buffer, err error) {
+	b, _ = buffers.Get().(*Buffer)
+	if b == nil || cap(b.Data) < len(p) {
+		b, err = newBuffer(len(p))
+		if err != nil {
+			return nil, errors.Join(ErrRefused, err)
+		}
+	}
+	b.Data = append(b.Data[:0], p...)
+	return b, nil
 }
+
+// Release gives b back for reuse.
+func (b *Buffer) Release() { buffers.Put(b) }
