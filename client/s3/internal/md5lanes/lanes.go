@@ -45,14 +45,17 @@ type Lanes struct {
 // New returns lanes whose streams may together queue sharedMemory bytes more than StreamMemory each. If the vector code
 // fails its self-test, New logs that, and the streams use crypto/md5.
 func New(sharedMemory int64, log *slog.Logger) *Lanes {
-	return newLanes(findKernel(), sharedMemory, log)
+	return newLanes(findKernel(), checkOnce, sharedMemory, log)
 }
 
-func newLanes(k kernel, sharedMemory int64, log *slog.Logger) *Lanes {
+// checkOnce tests the kernel of this processor. Commands make a gateway for each bucket that they open.
+var checkOnce = sync.OnceValue(func() error { return findKernel().check() })
+
+func newLanes(k kernel, check func() error, sharedMemory int64, log *slog.Logger) *Lanes {
 	if k == nil {
 		return &Lanes{}
 	}
-	if err := k.check(); err != nil {
+	if err := check(); err != nil {
 		log.Warn("vectorized MD5 failed its self-test, so uploads use plain MD5 and take more CPU; test the hardware, and report this", "err", err)
 		return &Lanes{}
 	}
@@ -61,7 +64,7 @@ func newLanes(k kernel, sharedMemory int64, log *slog.Logger) *Lanes {
 
 // isBetterAlone reports whether crypto/md5 should hash the next piece of s, in a goroutine of its own.
 func (l *Lanes) isBetterAlone(s *Stream) bool {
-	hurries := s.isAwaited && l.busy <= l.cpus
+	hurries := s.isAwaited && s.countPeers() <= l.cpus
 	return l.kernel == nil || !s.hasCompany() || hurries || !s.queue[0].fitsLane
 }
 

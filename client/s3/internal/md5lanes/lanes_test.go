@@ -256,6 +256,18 @@ func TestFastStreamIsHashedAtOnce(t *testing.T) {
 	}
 }
 
+func TestSlowStreamsTakeNoCPUFromFastOnes(t *testing.T) {
+	l := &Lanes{kernel: needKernel(t), cpus: 4, fast: 3, busy: 5}
+	s := &Stream{lanes: l, isFast: true, isAwaited: true, queue: []piece{{fitsLane: true}}}
+	if !l.isBetterAlone(s) {
+		t.Error("three fast streams share one CPU of four, because two slow ones run")
+	}
+	l.fast = 5
+	if l.isBetterAlone(s) {
+		t.Error("five fast streams on four CPUs use no lanes")
+	}
+}
+
 // TestMemoryIsBounded: while the lanes stand still, writers stop at their limits.
 func TestMemoryIsBounded(t *testing.T) {
 	k := needKernel(t)
@@ -303,7 +315,7 @@ func TestSelfTest(t *testing.T) {
 			state[3][lane] ^= 1
 		})
 		log.Reset()
-		l := newLanes(wrong, 0, logger)
+		l := newLanes(wrong, wrong.check, 0, logger)
 		if l.kernel != nil || !strings.Contains(log.String(), "self-test") {
 			t.Errorf("a fault in lane %d is not noticed: %s", lane, &log)
 		}

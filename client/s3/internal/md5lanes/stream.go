@@ -143,11 +143,14 @@ func (s *Stream) Sum() []byte {
 // The remaining methods need lanes.mu.
 
 // hasCompany reports whether waiting for full lanes pays. Slow streams cannot fill the lanes beside a fast one.
-func (s *Stream) hasCompany() bool {
+func (s *Stream) hasCompany() bool { return s.countPeers() >= minStreams }
+
+// countPeers returns how many streams keep pace with s, including s.
+func (s *Stream) countPeers() int {
 	if s.isFast {
-		return s.lanes.fast >= minStreams
+		return s.lanes.fast
 	}
-	return s.lanes.busy >= minStreams
+	return s.lanes.busy
 }
 
 func (s *Stream) isDue() bool {
