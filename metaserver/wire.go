@@ -10,6 +10,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/internal/disk/device"
+	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/internal/network/relay"
 	"github.com/ashlar/ashlar/metaserver/api"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
@@ -41,6 +42,7 @@ func (s *Server) wire() {
 		Members: func() []string { return s.group().Members }, SupportedLevel: s.askSupportedLevel, Nodes: &s.nodes,
 		Registry: s.registry, Logger: s.cfg.Logger, Timing: s.cfg.Timing, Now: s.cfg.now,
 		TellFirstLock: s.tellFirstLock, OpenToken: s.openToken, MakesBackups: s.cfg.BackupEvery > 0 && s.cfg.Beside != nil,
+		Host: hostport.Host(s.replica.Status().RaftAddress),
 		IsLogFull: func() bool {
 			refused, _ := s.replica.Shortage()
 			return refused != ""

@@ -154,6 +154,8 @@ type Config struct {
 	// Ping asks the blockserver at addr for its status. An error means that it cannot
 	// serve.
 	Ping func(ctx context.Context, addr string) (*pb.BlockserverStatus, error)
+	// Host is this server's advertised host. Blockservers there get more pings while the machine is busy. It may be empty.
+	Host string
 	// Probe exchanges large packets with the blockserver at addr. If peer is not empty, that server must also exchange
 	// some with the blockserver at peer, or respond with Unavailable. Probe may be nil.
 	Probe func(ctx context.Context, addr, peer string) error

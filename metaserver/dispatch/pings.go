@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/health/advice"
+	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/internal/network/links"
 	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
@@ -331,28 +332,25 @@ func (l *leading) pingRound(ctx context.Context, asking *sync.WaitGroup) error {
 	return nil
 }
 
-// A ping that fails later than pausedAfter shows that this process stood still, and says nothing about the node. It is
-// repeated with a timeout that outlasts further pauses. The node counts as silent after maxPausedPings such pings.
+// A ping that fails later than pausedAfter shows that this process stood still, so it is repeated. A node on this machine
+// has stood still too, and gets up to maxLocalPings. Another gets maxRemotePings, so that a busy leader still notices
+// soon that it is dead.
 const (
-	pausedAfter       = DefaultPingTimeout * 5 / 4
-	pausedPingTimeout = 10 * DefaultPingTimeout
-	maxPausedPings    = 5
+	pausedAfter                   = DefaultPingTimeout * 5 / 4
+	maxLocalPings, maxRemotePings = 10, 2
 )
 
 func (l *leading) sendPing(ctx context.Context, address string) (st *pb.BlockserverStatus, err error) {
-	send := func(timeout time.Duration) (*pb.BlockserverStatus, error) {
-		asked, cancel := context.WithTimeout(ctx, timeout)
-		defer cancel()
-		return l.cfg.Ping(asked, address)
+	pings := maxRemotePings
+	if hostport.Host(address) == l.cfg.Host {
+		pings = maxLocalPings
 	}
-	for range maxPausedPings {
+	for range pings {
 		began := time.Now()
-		st, err = send(DefaultPingTimeout)
+		asked, cancel := context.WithTimeout(ctx, DefaultPingTimeout)
+		st, err = l.cfg.Ping(asked, address)
+		cancel()
 		if err == nil || time.Since(began) <= pausedAfter {
-			break
-		}
-		st, err = send(pausedPingTimeout)
-		if err == nil {
 			break
 		}
 	}
