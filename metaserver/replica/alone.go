@@ -183,5 +183,8 @@ func (r *Replica) changeConfiguration(ctx context.Context, begin func() raft.Ind
 	return r.cfg.Witness.DuringChange(change)
 }
 
-// Stalled returns how long the current write to the log has taken; 0 if there is none.
-func (r *Replica) Stalled() time.Duration { return r.logs.Stalled() }
+// Stalled returns how long the current write to the log had taken at the last periodic check, without the pauses of this
+// process; 0 if there is none.
+func (r *Replica) Stalled() time.Duration {
+	return min(r.logs.Stalled(), time.Duration(r.watcher.stalled.Load()))
+}

@@ -28,7 +28,7 @@ func InOneProcess() Config {
 // OnOneMachine returns the Config to share among the members in one process, when other members may run elsewhere. They
 // elect a leader without waiting for a timeout if a majority runs in this process. While all voters belong to it, a pause
 // of the process causes no election (together.go).
-func OnOneMachine() Config { return Config{elector: &elector{siblings: map[string]bool{}}} }
+func OnOneMachine() Config { return Config{elector: &elector{siblings: map[string]sibling{}}} }
 
 // dueChecks is how many checks in a row must choose a member before it begins an election. A
 // check reads the members one after the other, so a single one can miss a leader that hands
@@ -91,8 +91,15 @@ func (r *Replica) useTransport(use func(*link.Transport)) {
 type elector struct {
 	mu      sync.Mutex
 	running []*Replica
-	// siblings has the ids of all members that have belonged to this process. It is nil if the timeouts are fixed.
-	siblings map[string]bool
+	// siblings has, by id, all members that have belonged to this process. It is nil if the timeouts are fixed.
+	siblings map[string]sibling
+}
+
+// sibling says whether a response of a member may have come from this process.
+type sibling struct {
+	// ports counts its open ports, of which a duplicate has one too. changed is when one was last opened or closed.
+	ports   int
+	changed time.Time
 }
 
 func (e *elector) mayLengthenTimeouts() bool { return e != nil && e.siblings != nil }
@@ -104,15 +111,30 @@ func (e *elector) addSiblings(ids ...string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, id := range ids {
-		e.siblings[id] = true
+		if _, isKnown := e.siblings[id]; !isKnown {
+			e.siblings[id] = sibling{}
+		}
 	}
 }
 
-// knows reports whether a member has belonged to this process.
-func (e *elector) knows(id string) bool {
+// countPort is called with 1 before a member's port opens, and with -1 after it has closed.
+func (e *elector) countPort(id string, change int) {
+	if !e.mayLengthenTimeouts() {
+		return
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.siblings[id]
+	e.siblings[id] = sibling{ports: e.siblings[id].ports + change, changed: time.Now()}
+}
+
+// isElsewhere reports whether a member belongs to another process. A disk may have moved to another machine with its
+// member, which then responds although its port here is closed.
+func (e *elector) isElsewhere(id string, p peer) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	s, isKnown := e.siblings[id]
+	responds := p.isHeard() && p.callErr == nil && p.calledAt.After(s.changed)
+	return !isKnown || s.ports == 0 && responds
 }
 
 func (e *elector) listRunning() []*Replica {

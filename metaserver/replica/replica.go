@@ -72,7 +72,9 @@ func Open(cfg Config) (*Replica, error) {
 	if err := r.openDisk(); err != nil {
 		return nil, errors.Join(err, r.closeDisk(nil), cfg.Listener.Close())
 	}
+	cfg.elector.countPort(r.id, 1)
 	if err := r.startPortAndRaft(); err != nil {
+		defer cfg.elector.countPort(r.id, -1)
 		return nil, errors.Join(err, r.layer.Close(), r.closeDisk(nil))
 	}
 	return r, nil

@@ -37,7 +37,6 @@ func (s *streak) reaches(limit streak, holds bool) bool {
 }
 
 func (r *Replica) chooseFirstTimeouts() {
-	r.cfg.elector.addSiblings(r.id)
 	r.cfg.elector.addSiblings(r.cfg.Siblings...)
 	r.engine.hasLongTimeouts.Store(r.cfg.BeginsTogether) // for a group with at most one voter
 	r.engine.hasLongTimeouts.Store(r.needsLongTimeouts(r.serversInFolder()))
@@ -47,13 +46,7 @@ func (r *Replica) chooseFirstTimeouts() {
 // so it keeps those that it has.
 func (r *Replica) needsLongTimeouts(servers []raft.Server) bool {
 	voters, others := votersOf(servers), r.watcher.peers.copyAll()
-	isElsewhere := func(s raft.Server) bool {
-		id := string(s.ID)
-		// A disk may have moved to another machine with its member.
-		responds := others[id].isHeard() && others[id].callErr == nil
-		isRunning := id == r.id || r.cfg.elector.runs(id)
-		return !isRunning && (responds || !r.cfg.elector.knows(id))
-	}
+	isElsewhere := func(s raft.Server) bool { return r.cfg.elector.isElsewhere(string(s.ID), others[string(s.ID)]) }
 	if !r.cfg.elector.mayLengthenTimeouts() || slices.ContainsFunc(voters, isElsewhere) {
 		return false
 	}
@@ -90,7 +83,8 @@ func (r *Replica) watchQuorum(voters []raft.Server) {
 		r.stepDown(term)
 	}
 	// Only a later term ends a campaign that the elector has begun. The elector then begins the next one.
-	if w.campaigning.reaches(candidateChecks, node.State() == raft.Candidate && chooseWinner(working, voters) == r) {
+	hasNoResult := w.campaigning.reaches(candidateChecks, node.State() == raft.Candidate)
+	if hasNoResult && chooseWinner(working, voters) == r {
 		r.stepDown(term + 1)
 	}
 }

@@ -2,12 +2,17 @@ package replica
 
 import (
 	"context"
+	"net"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // togetherTimeout becomes longer than a test waits, so no timeout of raft helps these tests.
@@ -84,6 +89,84 @@ func TestTogetherAFailedElectionIsRepeated(t *testing.T) {
 	g.put("key", "after")
 }
 
+// So the next election begins as soon as a quorum returns.
+func TestTogetherACampaignWithoutAQuorumCountsAsFailed(t *testing.T) {
+	g := newGroupTogether(t, 2)
+	l := g.leader()
+	g.others(l)[0].kill()
+	wait.Until(t, "the survivor is a candidate", func() bool {
+		if l.raftNode().State() == raft.Follower {
+			l.campaign()
+		}
+		return l.raftNode().State() == raft.Candidate
+	})
+	// A check adds at most two intervals.
+	enough := l.watcher.awake.Load() + 4*int64(candidateChecks)*int64(l.lead.poll)
+	wait.Until(t, "enough checks are made", func() bool { return l.watcher.awake.Load() > enough })
+	l.kill()
+	if got := l.watcher.campaigning; got != candidateChecks {
+		t.Errorf("%d checks have counted", got)
+	}
+}
+
+func TestTogetherASiblingThatStopsOrStartsIsNotElsewhere(t *testing.T) {
+	g := newGroupTogether(t, 3)
+	l := g.leader()
+	m := g.others(l)[0]
+	checkAfterResponse := func(action string, act func()) {
+		since := time.Now()
+		wait.Until(t, "the sibling responds", func() bool {
+			p := l.watcher.peers.copyAll()[m.name]
+			return p.callErr == nil && p.calledAt.After(since)
+		})
+		act()
+		if !l.needsLongTimeouts(l.servers()) {
+			t.Errorf("a sibling that %s counts as remote", action)
+		}
+	}
+	checkAfterResponse("has stopped", m.kill)
+
+	// A member that starts opens its port, and then calls its own address.
+	delay := sync.OnceFunc(func() { checkAfterResponse("is starting", func() {}) })
+	tweak := g.tweak
+	g.tweak = func(cfg *Config) {
+		tweak(cfg)
+		dial := cfg.dial
+		cfg.dial = func(ctx context.Context, address string) (net.Conn, error) {
+			delay()
+			return dial(ctx, address)
+		}
+	}
+	m.start()
+}
+
+func TestTogetherATransferToAHungSuccessorEnds(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string]protocol.Kind{"the caller waits": protocol.Unavailable, "the caller leaves": protocol.UnknownOutcome} {
+		t.Run(name, func(t *testing.T) {
+			g := newGroupTogether(t, 3)
+			l := g.leader()
+			hung, term := g.others(l)[0], l.logs.Term()
+			release := g.net.holdAnswers(l.name, hung)
+			defer release()
+			g.put("key", "before")
+			g.put("key", "the successor lacks this")
+			ctx, cancel := context.WithCancel(testContext(t))
+			defer cancel()
+			if want == protocol.UnknownOutcome {
+				cancel()
+			}
+			err := l.awaitChange(ctx, l.beginTransfer(raft.Server{ID: raft.ServerID(hung.name), Address: raft.ServerAddress(hung.address)}))
+			if err == nil || protocol.KindOf(err) != want {
+				t.Errorf("the transfer: %v", err)
+			}
+			wait.Until(t, "an election", func() bool { return l.logs.Term() > term })
+			release()
+			g.put("key", "after")
+		})
+	}
+}
+
 func TestTogetherEndsWithARemoteVoter(t *testing.T) {
 	g := newGroupTogether(t, 2)
 	local := slices.Clone(g.members)
@@ -138,7 +221,7 @@ func TestAPauseIsNoStall(t *testing.T) {
 	paused := &Replica{logs: l.logs, lead: &leadership{poll: poll}}
 	paused.watcher.checked = time.Now().Add(-time.Hour)
 	paused.countAwakeTime()
-	if got := paused.watcher.stalled; got != 2*poll {
+	if got := paused.Stalled(); got != 2*poll {
 		t.Errorf("the write counts as stalled for %v", got)
 	}
 }

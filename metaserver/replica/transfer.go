@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -95,15 +97,44 @@ func (r *Replica) handOver(ctx context.Context, limit time.Duration, listCandida
 			}
 		})
 		if next.ID != "" {
-			if term := r.logs.Term(); r.engine.hasLongTimeouts.Load() {
-				// Raft would refuse writes for its whole timeout if the successor hangs now.
-				giveUp := time.AfterFunc(stepDownFor*r.cfg.ElectionTimeout, func() { r.stepDown(term) })
-				defer giveUp.Stop()
-			}
-			return r.awaitChange(ctx, r.raftNode().LeadershipTransferToServer(next.ID, next.Address))
+			return r.awaitChange(ctx, r.beginTransfer(next))
 		}
 		if time.Since(began) > limit || !sleep.For(ctx, r.cfg.CommitTimeout/5) || r.checkHealthy() != nil {
 			return protocol.Errorf(protocol.Unavailable, "member %q has not caught up with the leader, so the leader stays", candidates[0].ID)
+		}
+	}
+}
+
+func (r *Replica) beginTransfer(next raft.Server) raft.Future {
+	term := r.logs.Term()
+	f := r.raftNode().LeadershipTransferToServer(next.ID, next.Address)
+	if !r.engine.hasLongTimeouts.Load() {
+		return f
+	}
+	return guardedTransfer{f, r, term}
+}
+
+// guardedTransfer makes the leader of term step down if its successor hangs. Raft would refuse writes for its whole long
+// timeout. Error runs to its end even if the caller of await has left.
+type guardedTransfer struct {
+	future raft.Future
+	r      *Replica
+	term   uint64
+}
+
+func (t guardedTransfer) Error() error {
+	r, ended := t.r, make(chan error, 1)
+	go func() { ended <- endWith(t.future, r.ended).Error() }()
+	var gaveUp error
+	for waited := time.Duration(0); ; waited += r.lead.poll { // A pause of the process counts as one interval.
+		select {
+		case err := <-ended:
+			return cmp.Or(err, gaveUp) // Raft takes any end of its leadership for a success.
+		case <-time.After(r.lead.poll):
+		}
+		if waited >= stepDownFor*r.cfg.ElectionTimeout && r.logs.Term() == t.term {
+			gaveUp = errors.New("the successor has not taken over in time, so the voters elect a leader; `ashlar doctor` says why")
+			r.stepDown(t.term)
 		}
 	}
 }

@@ -44,9 +44,8 @@ type watcher struct {
 
 	// checked is when the last check began. awake is the time in which checks were made, so it leaves out the pauses of
 	// this process. stalled is how much of it the current write of the log has taken.
-	checked time.Time
-	awake   atomic.Int64
-	stalled time.Duration
+	checked        time.Time
+	awake, stalled atomic.Int64
 
 	// formerGroup is the Raft configuration at startup. It is set only if this member's address in that configuration
 	// was unreachable, so that the address is probed again for a duplicate process.
@@ -91,9 +90,9 @@ func (r *Replica) countAwakeTime() {
 	w.checked = time.Now()
 	w.awake.Add(int64(awake))
 	if stalled := r.logs.Stalled(); stalled < gap {
-		w.stalled = min(stalled, awake)
+		w.stalled.Store(int64(min(stalled, awake)))
 	} else {
-		w.stalled += awake
+		w.stalled.Add(int64(awake))
 	}
 }
 
@@ -128,7 +127,7 @@ func (r *Replica) probeDisk() {
 // watchDisk closes the port while a write of the log takes too long. Otherwise raft would
 // go on sending heartbeats, and a leader that cannot write would stay leader.
 func (r *Replica) watchDisk() {
-	w, stalled := &r.watcher, r.watcher.stalled > r.stallLimit()
+	w, stalled := &r.watcher, r.Stalled() > r.stallLimit()
 	switch {
 	case stalled && w.unmute == nil:
 		w.unmute = r.layer.Mute()
