@@ -114,3 +114,18 @@ func TestAHangComesBeforeOtherStates(t *testing.T) {
 		expect(Works)
 	})
 }
+
+func TestAQuickOperationDuringATickStartsNoMeasurement(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(2*measurePause - time.Millisecond) // The clock of a bubble begins at a tick.
+		d := new(device)
+		begun := d.Begin()
+		time.AfterFunc(usualSeek, func() { d.EndSync(begun, 0) })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		d.Watch(ctx, Gauge{Read: func() time.Duration { return d.call(&d.block) }, Sync: func() {}})
+		if d.touched.Load() != 0 {
+			t.Error("the disk was measured")
+		}
+	})
+}

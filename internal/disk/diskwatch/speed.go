@@ -110,10 +110,12 @@ func (w *Watcher) Watch(ctx context.Context, g Gauge) {
 	defer w.slow.Store(0)
 	for {
 		ended, begun := w.ended.Load(), w.begun.Load()
+		counted := time.Now()
 		if !sleep.ToTick(ctx, 2*measurePause) {
 			return
 		}
-		if begun > ended && w.ended.Load() == ended { // An operation hangs, so it cannot tell that it is late.
+		hasNoProgress := begun > ended && w.ended.Load() == ended
+		if hasNoProgress && time.Since(counted) >= measurePause { // An operation hangs, so it cannot tell that it is late.
 			w.lateSync.Store(true)
 		}
 		if w.lateRead.Load() || w.lateSync.Load() {

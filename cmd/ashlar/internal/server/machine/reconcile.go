@@ -61,10 +61,19 @@ func (m *Machine) keepUp(ctx context.Context) {
 		} else if !isClosed(m.ready) {
 			pause = lastPause
 		}
-		if !sleep.ToTick(ctx, pause) {
+		if m.isOnlyMachine(status) { // Otherwise all machines would ask the leader at once.
+			pause = sleep.UntilTick(pause)
+		}
+		if !sleep.For(ctx, pause) {
 			return
 		}
 	}
+}
+
+// isOnlyMachine reports whether status shows that no other machine has nodes or metaservers.
+func (m *Machine) isOnlyMachine(status *pb.ClusterStatus) bool {
+	isElsewhere := func(member *pb.MetaMember) bool { return member.GetMachine() != m.Name() }
+	return status != nil && m.isAlone(status) && !slices.ContainsFunc(status.GetMembers(), isElsewhere)
 }
 
 func (m *Machine) readStatus(ctx context.Context) (*pb.ClusterStatus, error) {
