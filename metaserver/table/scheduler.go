@@ -9,6 +9,9 @@ import (
 
 // scheduler runs one compaction at a time, as pebble does by default. Pebble's own scheduler wakes ten times a second to
 // see whether it may run more. This one acts only when a compaction is asked for or ends.
+//
+// It serves one database, so it does not call GetWaitingCompaction to compare several. It relies on DB.Schedule, which picks
+// a compaction by itself if the one that waited is outdated. TestWritesWaitOnlyForCompactionsThatFit needs compactions to run.
 type scheduler struct {
 	db pebble.DBForCompaction
 	// requests is 0 while no compaction runs. Above 1, a request was refused, and the database waits.
