@@ -113,36 +113,52 @@ func (q *request) createBucket() error {
 // createAgain handles the creation of a bucket that exists. As in S3's region us-east-1, the owner may retry it. Unlike
 // there, a retry succeeds only if a first request would have had the same result, so it changes no ACL and no lock.
 func (q *request) createAgain(b client.Bucket, wanted client.BucketChange) error {
-	switch {
-	case b.State == client.BucketAbsent:
-		return refuse("OperationAborted", "the bucket was made and deleted while this request ran; try again")
-	case ownerOfBucket(b) != q.caller():
-		return refuse("BucketAlreadyExists", "somebody else has a bucket with this name; choose another name")
-	}
+	// The owner's key may lack the right to read the bucket, so the refusal must not tell its reason.
+	exists := refuse("BucketAlreadyOwnedByYou", "the bucket exists already")
+	deleted := refuse("OperationAborted", "the bucket was deleted while this request ran; try again")
 	// The legacy format stores a bucket before its settings, so those of the first request may still be on their way.
 	isOrdinary := isCreated(b) && b.Shows == client.SnapshotRef{} && b.UnfinishedFork == client.UnfinishedFork{}
-	if q.isLikeMinIO || !isOrdinary {
-		return refuse("BucketAlreadyOwnedByYou", "the bucket exists already")
+	switch {
+	case b.State == client.BucketAbsent:
+		return deleted
+	case ownerOfBucket(b) != q.caller():
+		return refuse("BucketAlreadyExists", "somebody else has a bucket with this name; choose another name")
+	case q.isLikeMinIO || !isOrdinary:
+		return exists
+	}
+	// This is the only call that the bucket's policy can refuse, so it comes first.
+	usage, err := q.gateway.client.Usage(q.ctx(), q.bucket)
+	switch {
+	case errors.Is(err, client.ErrNoSuchBucket):
+		return deleted
+	case errors.Is(err, client.ErrUnauthorized): // Metaservers of 0.8 also require the right to list.
+		return exists
+	case err != nil:
+		return err
+	case !isEmpty(usage):
+		return exists
+	}
+	if len(*wanted.Settings) > 0 || wanted.ObjectLock {
+		// The metaservers authorize a creation with its settings before they find that the bucket exists.
+		err = q.gateway.createBucket(q.ctx(), b, wanted)
+		switch {
+		case errors.Is(err, client.ErrUnauthorized):
+			return exists
+		case !errors.Is(err, client.ErrBucketExists):
+			return err // It is nil if the bucket has been deleted, and this call has created it.
+		}
 	}
 	current, err := q.gateway.describeBucket(q.ctx(), q.bucket, creationSettings...)
 	switch {
 	case err != nil:
 		return err
 	case current.Created != b.Created:
-		return refuse("OperationAborted", "the bucket was deleted while this request ran; try again")
+		return deleted
 	case !hasSettings(current, wanted):
-		return refuse("BucketAlreadyOwnedByYou", "the bucket exists already, and its ACL, ownership, tags or object lock differ from the request's")
+		return exists
 	}
-	usage, err := q.gateway.client.Usage(q.ctx(), q.bucket)
-	switch {
-	case errors.Is(err, client.ErrUnauthorized): // Metaservers of 0.8 require the right to list.
-		return refuse("BucketAlreadyOwnedByYou", "the bucket exists already")
-	case err != nil:
-		return err
-	case !isEmpty(usage):
-		return refuse("BucketAlreadyOwnedByYou", "the bucket exists already, and has objects, versions or multipart uploads")
-	}
-	// The first request may have failed before this step.
+	// The first request may have failed before this step. Its other step, endUploads, is not safe here: the uploads of
+	// an adopted bucket can be older than Created. From feature level 4 on, a new bucket inherits none anyway.
 	return q.gateway.deleteSlashRecord(asGateway(q.ctx()), b.Name, b.Created)
 }
 

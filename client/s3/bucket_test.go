@@ -1,6 +1,9 @@
 package s3_test
 
 import (
+	"context"
+	"net/http"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"testing"
@@ -48,7 +51,7 @@ func testRepeatedCreation(t *testing.T, _, minio *granted) {
 		{name: "writable", header: []string{"X-Amz-Acl", "public-read-write"}},
 		{name: "enforced", header: []string{"X-Amz-Object-Ownership", "BucketOwnerEnforced"}},
 		{name: "locked", header: []string{"X-Amz-Bucket-Object-Lock-Enabled", "true"}},
-		{name: "tagged", body: "<CreateBucketConfiguration><Tags><Tag><Key>a</Key><Value>b</Value></Tag></Tags></CreateBucketConfiguration>"},
+		{name: "tagged", body: creationWithTag("b")},
 	}
 	for _, first := range requests {
 		path := "/again-" + first.name
@@ -90,6 +93,90 @@ func testRepeatedCreation(t *testing.T, _, minio *granted) {
 	if _, err := g.c.Stat(t.Context(), s3.StateBucket, record); err == nil {
 		t.Error("the bucket has the rule for slashes of a deleted one")
 	}
+}
+
+func creationWithTag(value string) string {
+	return "<CreateBucketConfiguration><Tags><Tag><Key>a</Key><Value>" + value + "</Value></Tag></Tags></CreateBucketConfiguration>"
+}
+
+// A key that may only write cannot tell a right guess at a bucket's settings from a wrong one.
+func testGuessedSettings(t *testing.T, _, minio *granted) {
+	g := minio.in(t)
+	g.server = g.listen(g.gateway(s3.Config{AllowPublic: true}))
+	writer := g.as(g.newKey("", "write:*"))
+	refuses := func(w *world, when, path, body string, header ...string) {
+		t.Helper()
+		got := w.do("PUT", path, body, header...)
+		if got.code() != ownedByYou || between(got.body, "<Explanation>", "<") != "the bucket exists already" {
+			t.Errorf("%s: %d %s", when, got.status, got.body)
+		}
+	}
+	guess := func(w *world, when string) {
+		t.Helper()
+		for _, body := range []string{creationWithTag("right"), creationWithTag("wrong"), ""} {
+			refuses(w, when, "/guessed", body)
+		}
+	}
+	writer.must(403, "PUT", "/guessed", creationWithTag("right"))
+	g.must(200, "PUT", "/guessed", creationWithTag("right"))
+	guess(writer, "an empty bucket")
+	g.must(200, "PUT", "/guessed/a", "content")
+	guess(writer, "a full bucket")
+	g.must(204, "DELETE", "/guessed/a", "")
+	g.must(200, "PUT", "/guessed", creationWithTag("right"))
+	denied := g.newKey("", "all:*")
+	g.setPolicy("guessed", `{"Effect": "Deny", "Principal": {"AWS": "`+denied.ID+`"}, "Action": "s3:*", "Resource": ["BUCKET", "BUCKET/*"]}`)
+	guess(g.as(denied), "a policy that denies everything")
+
+	for bucket, header := range map[string][]string{
+		"/guessed-acl":       {"X-Amz-Acl", "public-read"},
+		"/guessed-ownership": {"X-Amz-Object-Ownership", "BucketOwnerEnforced"},
+		"/guessed-lock":      {"X-Amz-Bucket-Object-Lock-Enabled", "true"},
+	} {
+		writer.must(403, "PUT", bucket, "", header...)
+		g.must(200, "PUT", bucket, "", header...)
+		refuses(writer, bucket, bucket, "", header...)
+	}
+}
+
+// watchedContext calls onUse whenever it is asked for a value.
+type watchedContext struct {
+	context.Context
+	onUse func()
+}
+
+func (c watchedContext) Value(key any) any {
+	c.onUse()
+	return c.Context.Value(key)
+}
+
+func testDeletionDuringRepetition(t *testing.T, _, minio *granted) {
+	g := minio.in(t)
+	key := g.newKey("apps", "all:*")
+	deleter := g.as(key)
+	deleter.must(200, "PUT", "/vanishing", "")
+	deleteOnce := sync.OnceFunc(func() { deleter.do("DELETE", "/vanishing", "") })
+	deleteBeforeUsage := func() {
+		if strings.Contains(string(debug.Stack()), "(*Client).Usage(") {
+			deleteOnce()
+		}
+	}
+	gateway := g.gateway(s3.Config{})
+	g.server = g.listen(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		gateway.ServeHTTP(w, r.WithContext(watchedContext{r.Context(), deleteBeforeUsage}))
+	}))
+	g.responses(g.as(key).do("PUT", "/vanishing", ""), 409, "OperationAborted")
+}
+
+// The upload is older than Bucket.Created, like one that a deleted bucket has left. A repetition must not end it.
+func testUploadOfAdoptedBucket(t *testing.T, _, minio *granted) {
+	g := minio.in(t)
+	g.server = g.listen(g.gateway(s3.Config{}))
+	g.check(g.c.Put(t.Context(), "adopted-later", "a", strings.NewReader("")))
+	id := g.beginUpload("/adopted-later/parts")
+	g.must(204, "DELETE", "/adopted-later/a", "")
+	g.responses(g.do("PUT", "/adopted-later", ""), 409, ownedByYou)
+	g.putPart("/adopted-later/parts", id, 1, "part")
 }
 
 // Those who ask for the same as the winner succeed, and nobody else.

@@ -262,8 +262,10 @@ func testBuckets(t *testing.T, w *world) {
 	if got := w.do("GET", "/buckets-1?lifecycle&withUpdatedAt=true", ""); got.code() != "NoSuchLifecycleConfiguration" {
 		t.Errorf("lifecycle, as mc asks for it: %s", got.body)
 	}
-	if got := w.do("PUT", "/buckets-1", ""); (got.code() == "BucketAlreadyOwnedByYou") != w.oldWay {
-		t.Errorf("again: %d %s", got.status, got.body)
+	if w.oldWay {
+		w.responses(w.do("PUT", "/buckets-1", ""), 409, ownedByYou)
+	} else {
+		w.must(200, "PUT", "/buckets-1", "")
 	}
 	// A bucket that an SDK has made by its first object is a bucket like others.
 	if _, err := w.c.Put(t.Context(), "buckets-2", "name", strings.NewReader("x")); err != nil {

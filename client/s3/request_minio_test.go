@@ -29,6 +29,8 @@ func TestLikeMinIO(t *testing.T) {
 		"PoliciesOnOldFolders": testPoliciesOnOldFolders,
 
 		"XMLOfMinIO": testXMLOfMinIO, "RepeatedCreation": testRepeatedCreation, "SimultaneousCreations": testSimultaneousCreations,
+		"GuessedSettings": testGuessedSettings, "DeletionDuringRepetition": testDeletionDuringRepetition,
+		"UploadOfAdoptedBucket": testUploadOfAdoptedBucket,
 	}) {
 		t.Run(name, func(t *testing.T) {
 			plain, minio := shared.in(t), shared.in(t)

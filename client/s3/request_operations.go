@@ -82,7 +82,7 @@ var operations = []operation{
 	{name: "ListBuckets", at: route{http.MethodGet, service, ""}, effects: effects{MayReveal: access.Buckets}, run: (*request).listBuckets},
 	{
 		name: "CreateBucket", at: route{http.MethodPut, bucket, ""}, verb: Write, headers: []string{lockEnabledHeader}, run: (*request).createBucket,
-		effects: effects{MayReveal: access.Settings, Changes: access.Buckets, MayChange: access.Settings},
+		effects: effects{Reveals: access.Settings, Changes: access.Buckets, MayChange: access.Settings},
 	},
 	{name: "HeadBucket", at: route{http.MethodHead, bucket, ""}, effects: readsSettings, verb: Find, need: readBucket, run: (*request).headBucket},
 	{name: "DeleteBucket", at: route{http.MethodDelete, bucket, ""}, effects: effects{Changes: access.Buckets}, verb: Delete, run: (*request).deleteBucket},
