@@ -111,8 +111,9 @@ func (q *request) deleteObject() error {
 }
 
 type deleteRequest struct {
-	Quiet  bool
-	Object wantedObjects
+	XMLName xml.Name
+	Quiet   bool
+	Object  wantedObjects
 }
 
 type wantedObject struct {
@@ -196,6 +197,9 @@ func (q *request) deleteObjects() error {
 	var wanted deleteRequest
 	if err := q.decodeInDialect(src, &wanted, maxDeleteXML, maxXMLElements); err != nil {
 		return err
+	}
+	if root := wanted.XMLName.Local; root != "Delete" && !q.isLikeMinIO {
+		return refuseDocument("its root element must be Delete, not " + protocol.Quote(root))
 	}
 	if len(wanted.Object) == 0 {
 		return refuseCount()

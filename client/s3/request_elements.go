@@ -138,7 +138,6 @@ type elementCheck struct {
 // checks the roots of the others.
 var rootWords = map[reflect.Type]string{
 	reflect.TypeFor[*completeRequest]():   "MultipartUpload",
-	reflect.TypeFor[*deleteRequest]():     "Delete",
 	reflect.TypeFor[*versioningRequest](): "Versioning",
 	reflect.TypeFor[*lockConfiguration](): "ObjectLock",
 	reflect.TypeFor[*objectRetention]():   "Retention",

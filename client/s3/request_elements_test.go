@@ -74,7 +74,9 @@ func testXMLOfMinIO(_ *testing.T, plain, minio *granted) {
 	minio.must(200, "POST", "/minio-xml/ü?uploadId="+id, declaration+parts)
 
 	other := strings.ReplaceAll(deletionOf("ü"), "Delete", "Other")
-	plain.refusesWith("MalformedXML", "POST", "/minio-xml?delete", other)
+	for _, root := range []string{"Other", "Undelete", "DeleteObject", "delete"} {
+		plain.refusesWith("MalformedXML", "POST", "/minio-xml?delete", strings.ReplaceAll(deletionOf("ü"), "Delete", root))
+	}
 	minio.refusesWith("MalformedXML", "POST", "/minio-xml?delete", `<?xml version="1.0" encoding="ISO-8859-1"?>`+deletionOf("\xfc"))
 	minio.hasContent("/minio-xml/ü", "part")
 	for _, body := range []string{strings.ReplaceAll(deletionOf("ü"), "Delete", "DeleteObject"), other, declaration + deletionOf("ü")} {
