@@ -21,7 +21,7 @@ const FILLER = new Set(`a about after an and another are at be by can do does fo
 const SYNONYMS = [
   "delete remove erase", "restore recover recovery undo undelete", "disk drive hdd", "file object", "machine server node host",
   "failed died dead broken", "corrupt damaged", "larger bigger", "replace swap", "pause disable suspend", "link url",
-  "key credentials", "memory ram", "login sign", "kubernetes k8s", "automatically auto",
+  "key credentials", "memory ram", "login sign", "kubernetes k8s", "automatically auto", "version versioning",
 ].map((group) => group.split(" ").map(stem));
 
 // How much a word counts that is not the one that was typed.
@@ -35,13 +35,17 @@ const UPGRADE_NOTES = "/upgrade/#from-";
 
 // stem removes the common English endings, so that "deleted" finds "deleting".
 function stem(word) {
-  const singular = word.replace(/(?<=..)ies$/, "y").replace(/(?<=..[^su])s$/, "");
+  const singular = word.replace(/(?<=..)ie[sd]$/, "y").replace(/(?<=..[^su])s$/, "");
   return singular.replace(/(?<=...)(ing|ed|ion|e)$/, "").replace(/(?<=..)([^ls\d])\1$/, "$1");
 }
 
-// findWords returns the words of a piece of HTML with their positions, except the filler words.
-function findWords(html) {
-  const text = html.replace(/<[^>]*>|&#?\w+;/g, (markup) => " ".repeat(markup.length));
+// blankMarkup turns HTML into text, in which each word keeps its position.
+function blankMarkup(html) {
+  return html.replace(/<[^>]*>|&#?\w+;/g, (markup) => " ".repeat(markup.length));
+}
+
+// findWords returns the words of a text with their positions, except the filler words.
+function findWords(text) {
   return [...text.matchAll(/[\p{L}\p{N}]+/gu)]
     .filter(([word]) => !FILLER.has(word.toLowerCase()))
     .map(({ 0: word, index: start }) => ({ term: stem(word.toLowerCase()), start, end: start + word.length }));
@@ -55,7 +59,7 @@ const frequencies = new Map();
 function buildIndex(items) {
   frequencies.clear();
   sections = items.map((item, id) => {
-    const [title, text] = [item.title, item.text].map(findWords);
+    const [title, text] = [item.title, item.text].map(blankMarkup).map(findWords);
     const counts = new Map(title.map(({ term }) => [term, 0]));
     for (const { term } of text) {
       counts.set(term, (counts.get(term) ?? 0) + 1);
@@ -64,7 +68,7 @@ function buildIndex(items) {
       frequencies.set(term, (frequencies.get(term) ?? 0) + 1);
     }
     const heading = new Set(title.map(({ term }) => term));
-    const path = new Set(findWords(item.path.slice(1).join(" ")).map(({ term }) => term));
+    const path = new Set(findWords(blankMarkup(item.path.slice(1).join(" "))).map(({ term }) => term));
     const weight = item.location.includes(UPGRADE_NOTES) ? PARTS.Commands : (PARTS[item.path[0]] ?? 1);
     return { id, title, text, counts, heading, path, weight };
   });
