@@ -78,6 +78,21 @@ func TestImage(t *testing.T) {
 	m.awaitHealthy()
 	m.readBack(kept)
 	m.await("podman exec ashlar ashlar doctor")
+	m.restoreToLocalTime(key)
+}
+
+// restoreToLocalTime undoes an overwrite as docs/recover/attack.md does, but gives the time without its offset.
+func (m *machine) restoreToLocalTime(key s3Key) {
+	m.t.Helper()
+	const ashlar = "podman exec --env TZ=Asia/Kathmandu ashlar ashlar "
+	m.must(ashlar + "bucket set docs --versioning enabled")
+	good := m.put(key)
+	// A restore undoes the whole second that it is given.
+	m.await(`test "$(date +%s)" -gt "$1"`, m.must("date +%s"))
+	m.must(curl+" --request PUT --data damaged", key.id+":"+key.secret, good.name)
+	local := m.must(ashlar+`audit --object "docs/$1" | grep -oP '\S+ \S+(?=\+05:45 +overwrite )'`, good.name)
+	m.must(ashlar+`snapshot restore docs "$1"`, local)
+	m.readBack(good)
 }
 
 // runCluster runs each container on a machine of its own. Then it replaces the first one
