@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 
+	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/internal/disk/directio"
 )
 
@@ -52,7 +53,8 @@ func (t *tmpFile) writeBlock(prefix []byte, p encodedBlock) error {
 	return t.writeDirect(file, int64(from), middle)
 }
 
-// writeDirect writes part past the page cache. If the system refuses, the disk uses the page cache from now on.
+// writeDirect writes part past the page cache. If the system refuses, the disk uses the page cache from now on, unless
+// memory was short.
 func (t *tmpFile) writeDirect(file directio.File, offset int64, part []byte) error {
 	d := t.disk
 	buffer, err := directio.Copy(part)
@@ -60,6 +62,8 @@ func (t *tmpFile) writeDirect(file directio.File, offset int64, part []byte) err
 		err = file.WriteDirect(buffer, offset)
 	}
 	switch {
+	case durable.IsNoMemory(err):
+		return t.writeAt(offset, part)
 	case errors.Is(err, directio.ErrRefused):
 		d.log.Debug("blocks are written through the page cache", "path", d.path, "err", err)
 		d.directLimits.Store(&directio.Limits{})

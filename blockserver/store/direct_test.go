@@ -2,6 +2,7 @@ package store_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"strings"
 	"syscall"
@@ -115,6 +116,17 @@ func TestARefusedDirectWriteIsRepeatedThroughTheCache(t *testing.T) {
 	for seed := range uint64(2) {
 		if putAndVerify(t, s, sdkPut(storetest.Random(seed, 200_000), 1)) {
 			t.Errorf("block %d counts as written directly", seed)
+		}
+		disk.SetHook(nil)
+	}
+}
+
+func TestDirectWritesGoOnAfterMemoryWasShort(t *testing.T) {
+	disk := crashfs.New(crashfs.Config{Hook: failDirectWrites(crashfs.Fault{Err: errors.Join(directio.ErrRefused, syscall.ENOMEM)})})
+	s := openIndexed(t, atrest.Keys{}, store.Dir{Path: "disk", FS: disk})
+	for seed, want := range []bool{false, true} {
+		if isDirect := putAndVerify(t, s, sdkPut(storetest.Random(uint64(seed), 200_000), 1)); isDirect != want {
+			t.Errorf("block %d: direct is %v", seed, isDirect)
 		}
 		disk.SetHook(nil)
 	}
