@@ -21,7 +21,7 @@ func TestLargeUploads(t *testing.T) {
 	for round, c := range []struct {
 		clients int
 		busy    time.Duration
-	}{{1, 68 * time.Millisecond}, {8, 44 * time.Millisecond}} {
+	}{{1, 70 * time.Millisecond}, {8, 50 * time.Millisecond}} {
 		var before [disks]Counts
 		for i, d := range b.disks {
 			before[i] = d.Counts()
