@@ -12,6 +12,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -171,12 +172,14 @@ func cutPower(t *testing.T, test powerCut) {
 	storetest.RunOrSkip(t, "mount", "-o", "loop", outer, clones)
 	t.Cleanup(func() { unmount(t, clones) })
 	storetest.RunOrSkip(t, "truncate", "-s", "5G", live)
+	options := "loop"
 	if test.isXFS {
+		options += ",nouuid" // Another mount namespace may still hold an earlier clone.
 		storetest.RunOrSkip(t, "mkfs.xfs", "-q", live)
 	} else {
 		storetest.RunOrSkip(t, "mkfs.ext4", "-q", "-F", live)
 	}
-	storetest.RunOrSkip(t, "mount", "-o", "loop", live, disk)
+	storetest.RunOrSkip(t, "mount", "-o", options, live, disk)
 	mounted := true
 	t.Cleanup(func() {
 		if mounted {
@@ -223,7 +226,9 @@ func cutPower(t *testing.T, test powerCut) {
 	unmount(t, disk)
 	mounted = false
 	for i, next := range cuts {
-		storetest.RunOrSkip(t, "mount", "-o", "loop", next.image, disk)
+		if text, err := exec.Command("mount", "-o", options, next.image, disk).CombinedOutput(); err != nil {
+			t.Fatalf("mount after cut %d: %v: %s", i, err, text)
+		}
 		mounted = true
 		for _, m := range c.Members() {
 			if err := m.Start(); err != nil {
