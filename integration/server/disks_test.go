@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -121,6 +122,10 @@ func TestALostDiskOfAStoreWithLocks(t *testing.T) {
 	m.AwaitSuccess("disk", "forget", bays[0].dir)
 	awaitStatus(m, "one disk is all", func(s status) bool { return s.Redundancy == 1 && len(s.Paused) == 0 })
 	expect(t, m.Run("audit", "--kind", "last-resort"), "begun")
+	rows := m.Run("audit", "--kind", "last-resort", "-o", "json")
+	if requests := regexp.MustCompile(`"request": ?"[^"]+"`).FindAllString(rows, -1); len(requests) != 2 || requests[0] != requests[1] {
+		t.Errorf("break-glass mode has not begun and ended in one request: %s", rows)
+	}
 }
 
 func awaitForgetAdvice(m *Machine, dir string) {

@@ -122,7 +122,7 @@ func TestPodsLoseOneOfTwoDisks(t *testing.T) {
 	load.Verify(p.s3(second))
 }
 
-// The successor is the third node, so it raises the replication factor, which object lock forbids lowering.
+// The successor is the third node, so it raises the replication factor, which object lock lets only a metaserver lower.
 func TestOneOfTwoPodsIsReplacedUnderObjectLock(t *testing.T) {
 	p := newPods(t, 2, "a")
 	first, second := p.all[0], p.all[1]
@@ -131,11 +131,6 @@ func TestOneOfTwoPodsIsReplacedUnderObjectLock(t *testing.T) {
 	verify := putObjects(t, p.s3(first), "locked", 20, 20_000)
 	p.wipe(second, "a")
 	p.start(second)
-	awaitRefusal(first, "object lock", "node", "remove", "2")
-	second.Stop()
-	p.start(second)
-	first.Run("cluster", "last-resort", "--dir", filepath.Join(first.Dir, "a", "meta"), "--yes")
-	first.AwaitSuccess("node", "remove", "2")
 	awaitStatus(first, "only the successor is left", func(s status) bool { return s.hasCopies(2) && len(s.Blockservers) == 2 })
 	verify(p.s3(second))
 }

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/integration/wait"
 )
 
 // The steps are those of docs/recover/disk.md, for a disk that still works.
@@ -65,7 +67,10 @@ func swapDisk(t *testing.T, disks int, has func(feature string) bool) {
 		thief.Run("login", m.JoinWords()[1], "--token", createToken(m, "admin"))
 		awaitRefusal(thief, "On the machine of a metaserver", "node", "drain", "1")
 	}
-	m.AwaitSuccess("node", "drain", filepath.Join(m.Dir, "old"), "--wait")
+	said := awaitNotes(m, "node", "drain", filepath.Join(m.Dir, "old"), "--wait")
+	if has("lock") && disks < 3 {
+		expect(t, said, "went past it", fmt.Sprintf("fell from %d to %d", disks+1, disks))
+	}
 	m.AwaitSuccess("node", "remove", filepath.Join(m.Dir, "old"))
 	if doctor, _ := m.Try("doctor", "-o", "json"); strings.Contains(doctor, "last-resort") {
 		t.Errorf("break-glass mode has stayed on: %s", doctor)
@@ -97,4 +102,35 @@ func TestASmallStoreWithALockIsEncrypted(t *testing.T) {
 	_, err := convert(m)
 	must(t, err)
 	awaitTwoCopies(m)
+}
+
+func TestADeadDiskIsRemovedFromALockedStoreOfTwo(t *testing.T) {
+	tier.Need(t, tier.Full)
+	t.Parallel()
+	m := NewMachine(t, ashlar, nil)
+	m.Start("old", "b")
+	m.Run("bucket", "create", "backups", "--lock", "--retention", "compliance:30d")
+	must(t, os.WriteFile(filepath.Join(m.Dir, "file"), randomBytes(1<<20), 0o600))
+	m.Run("put", "file", "backups/file")
+	m.Stop()
+	m.Start("old", "b", "new")
+	awaitStatus(m, "the new disk is in use", func(s status) bool { return s.hasCopies(3) && s.voters() == 3 })
+	node := regexp.MustCompile(`(?m)^(\d+) .*/old/blocks`).FindStringSubmatch(m.Run("node", "list"))[1]
+	m.Stop()
+	must(t, os.RemoveAll(filepath.Join(m.Dir, "old")))
+	m.Start("b", "new")
+	expect(t, awaitNotes(m, "node", "remove", node), "went past it", "fell from 3 to 2")
+	awaitTwoCopies(m)
+	m.Run("get", "backups/file", "back")
+}
+
+// awaitNotes is AwaitSuccess, but returns the standard error too.
+func awaitNotes(m *Machine, args ...string) string {
+	m.t.Helper()
+	var out []byte
+	var err error
+	if !wait.For(func() bool { out, err = m.Command(args...).CombinedOutput(); return err == nil }) {
+		m.t.Fatalf("ashlar %q: %v\n%s", args, err, out)
+	}
+	return string(out)
 }

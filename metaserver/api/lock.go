@@ -36,22 +36,29 @@ func (a *API) breakGlass(ctx context.Context, q *pb.LastResortRequest) (*pb.Last
 // proposeNodeChange is propose, but lets an old disk leave a cluster with object lock after a new one has raised the
 // automatic replication factor or quorum. The log cannot tell that from a thief who shrinks a cluster that has grown. So
 // it needs what break-glass mode needs, a metaserver's certificate, and that mode then covers only this command.
+// With that certificate, it also accepts the loss of a node, so that `ashlar server` need not open the mode to others.
 func (a *API) proposeNodeChange(ctx context.Context, cmd *record.Command) (*record.Result, error) {
 	res, refusal := a.propose(ctx, cmd)
-	changes := cmd.GetChangeLayout().GetChanges()
-	if q := cmd.GetRemoveNode(); q != nil && !q.GetAcceptLoss() {
-		changes = []*pb.NodeChange{{Node: q.GetNode(), Kind: pb.NodeChange_DRAIN}}
+	if protocol.KindOf(refusal) != protocol.Locked {
+		return res, refusal
 	}
-	if protocol.KindOf(refusal) != protocol.Locked || len(changes) == 0 {
+	isMetaserver := rpc.HasRole(ctx, trust.Meta) && rpc.KeyOf(ctx) == nil && rpc.DelegationOf(ctx) == ""
+	mayBreakGlass := isMetaserver && a.cfg.ProposeInBreakGlassMode != nil
+	changes := cmd.GetChangeLayout().GetChanges()
+	switch q := cmd.GetRemoveNode(); {
+	case q.GetAcceptLoss() && mayBreakGlass && !a.cfg.Open: // Without TLS, every sender has every role.
+		return a.proposeThrough(ctx, a.cfg.ProposeInBreakGlassMode, cmd)
+	case q != nil && !q.GetAcceptLoss():
+		changes = []*pb.NodeChange{{Node: q.GetNode(), Kind: pb.NodeChange_DRAIN}}
+	case len(changes) == 0:
 		return res, refusal
 	}
 	if isSwap, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, changes, state.IsSwap); !isSwap {
 		return res, cmp.Or(err, refusal)
 	}
-	isMetaserver := rpc.HasRole(ctx, trust.Meta) && rpc.KeyOf(ctx) == nil && rpc.DelegationOf(ctx) == ""
-	if !isMetaserver || a.cfg.ProposeInBreakGlassMode == nil {
+	if !mayBreakGlass {
 		return res, protocol.Errorf(protocol.Locked,
-			"the replication factor or the write quorum would fall back to what it was before a node was added, and object lock lets no login or key do that. On the machine of a metaserver, run `ashlar node drain` as the user of `ashlar server`, or `ashlar disk forget DIR` if its disk has failed; with separate roles, run `ashlar cluster last-resort` there first")
+			"the replication factor or the write quorum would fall back to what it was before a node was added, and object lock lets no login or key do that. On the machine of a metaserver, run `ashlar node drain` as the user of `ashlar server`, or `ashlar node remove` if the disk has failed; with separate roles, run `ashlar cluster last-resort` there first")
 	}
 	return a.proposeThrough(ctx, a.cfg.ProposeInBreakGlassMode, cmd)
 }

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -97,42 +98,69 @@ func (a *applier) guardLockedRemoval(q *record.RemoveNode) error {
 	return a.guardLockedRedundancy(settingsWithout(a.cluster, a.m.nodes, q.Node))
 }
 
-// IsSwap reports whether changes that add or drain nodes leave at least as many as the cluster has had at some time
-// since its first lock, as far as the kept layouts tell. Such changes only take back what a new disk has added.
+// IsSwap reports whether changes that add or drain nodes only take back what new nodes have added. The replication
+// factor may fall by one. It and the write quorum must stay as high as in a kept layout that is younger than both the
+// first lock and the last fall of the factor.
 func IsSwap(r Reader, changes []*pb.NodeChange) (bool, error) {
-	cluster, err := ClusterRow(r)
-	if err != nil || slices.ContainsFunc(changes, isZoneChange) {
+	cluster, errCluster := ClusterRow(r)
+	nodes, errNodes := readNodes(r)
+	if err := cmp.Or(errCluster, errNodes); err != nil {
 		return false, err
 	}
-	gained := countGainedNodes(&record.Layout{Changes: changes})
-	for key := keyLayout(); gained < 0; {
+	sites, changed := sitesOf(nodes), sitesOf(nodes)
+	isKnown := replayChanges(changed, changes, false)
+	later, after := settingsFor(cluster.Settings, sites), settingsFor(cluster.Settings, changed)
+	if !isKnown || after.Redundancy+1 < later.Redundancy {
+		return false, nil
+	}
+	for key := keyLayout(); ; {
 		l := &record.Layout{}
 		if known, err := load(r, key, l); !known || VersionFromPB(l.Applied).Less(VersionFromPB(cluster.Locks.GetFirst())) {
 			return false, err
 		}
-		gained += countGainedNodes(l)
-		key = keyKeptLayout(l.LayoutVersion - 1)
+		isKnown = replayChanges(sites, listChangesOf(l, len(nodes)), true)
+		earlier := settingsFor(cluster.Settings, sites)
+		if !isKnown || earlier.Redundancy > later.Redundancy {
+			return false, nil
+		}
+		if after.Redundancy >= earlier.Redundancy && after.Quorum >= earlier.Quorum {
+			return true, nil
+		}
+		key, later = keyKeptLayout(l.LayoutVersion-1), earlier
 	}
-	return true, nil
 }
 
-// countGainedNodes returns how many more nodes a layout has than the one before it.
-func countGainedNodes(l *record.Layout) (gained int) {
-	switch l.Cause {
-	case LayoutJoined:
-		return 1
-	case LayoutRemoved:
-		return -1
+// listChangesOf returns the changes that have led to a layout.
+func listChangesOf(l *record.Layout, newestNode int) []*pb.NodeChange {
+	switch {
+	case l.Cause == LayoutJoined && int(l.Node) == newestNode:
+		return []*pb.NodeChange{{Node: l.Node, Kind: pb.NodeChange_ADD}}
+	case l.Cause == LayoutJoined, l.Cause == LayoutZone: // In a cluster without blocks, a move counts as a join too.
+		return []*pb.NodeChange{{Node: l.Node, Kind: pb.NodeChange_ZONE}}
+	case l.Cause == LayoutRemoved:
+		return []*pb.NodeChange{{Node: l.Node, Kind: pb.NodeChange_DRAIN}}
 	}
-	for _, c := range l.Changes {
-		switch c.Kind {
-		case pb.NodeChange_ADD, pb.NodeChange_CANCEL_DRAIN:
-			gained++
-		case pb.NodeChange_DRAIN:
-			gained--
+	return l.Changes
+}
+
+// replayChanges adds and drains nodes in sites, or undoes that. It returns false for a change of a zone, because a layout
+// does not keep the former one.
+func replayChanges(sites []site, changes []*pb.NodeChange, undo bool) (isKnown bool) {
+	joined, left := pb.NodeState_NODE_STATE_UP, pb.NodeState_NODE_STATE_REMOVED
+	if undo {
+		joined, left = left, joined
+	}
+	for _, c := range changes {
+		switch {
+		case isZoneChange(c) || c.Node == 0 || uint64(c.Node) > uint64(len(sites)):
+			return false
+		case c.Kind == pb.NodeChange_ADD, c.Kind == pb.NodeChange_CANCEL_DRAIN:
+			sites[c.Node-1].state = joined
+		case c.Kind == pb.NodeChange_DRAIN:
+			sites[c.Node-1].state = left
 		}
 	}
-	return gained
+	return true
 }
 
 // pauseForLocks pauses deletion after the metadata was restored to an older state, if the cluster has ever used object

@@ -33,7 +33,10 @@ func clusterEncryptCommand(a *app.App) *cobra.Command {
 				leftovers, err := encryptcluster.Run(ctx, encryptcluster.Config{
 					Client: d.client, ListFolders: d.listFolders, Progress: func(line string) { a.Screen.Notef("%s", line) },
 					Apply: func(ctx context.Context, plan *pb.LayoutPlanAnswer, reason string) (*pb.LayoutApplyAnswer, error) {
-						return applyOrSwap(ctx, a, admin.New(d.client), plan, reason)
+						c := admin.New(d.client)
+						noteRedundancy := watchRedundancy(ctx, a, c)
+						defer noteRedundancy()
+						return applyOrSwap(ctx, a, c, plan, reason)
 					},
 				})
 				if ctx.Err() != nil {

@@ -133,12 +133,21 @@ func placeSuccessor(ctx context.Context, c *admin.Client, removed uint32) (uint3
 
 // applyOrSwap applies a plan. If object lock forbids that, it asks the servers on this machine, which may swap a disk.
 func applyOrSwap(ctx context.Context, a *app.App, c *admin.Client, plan *pb.LayoutPlanAnswer, reason string) (*pb.LayoutApplyAnswer, error) {
-	resp, refusal := c.Apply(ctx, plan, reason)
-	if protocol.KindOf(refusal) != protocol.Locked {
-		return resp, refusal
+	resp, err := c.Apply(ctx, plan, reason)
+	if protocol.KindOf(err) == protocol.Locked {
+		return swapHere(ctx, a, giveup.Swap{Plan: plan, Reason: reason}, err)
 	}
+	return resp, err
+}
+
+// swapHere sends q to the servers on this machine. It returns refusal if object lock stops them too.
+func swapHere(ctx context.Context, a *app.App, q giveup.Swap, refusal error) (resp *pb.LayoutApplyAnswer, _ error) {
 	for _, login := range a.LocalServers() {
-		err := control.Call(ctx, login, giveup.PathSwap, giveup.Swap{Plan: plan, Reason: reason}, &resp)
+		err := control.Call(ctx, login, giveup.PathSwap, q, &resp)
+		if err == nil {
+			a.Screen.Notef("ashlar: object lock forbids lowering the replication factor or the write quorum. This change went past it, as the swap of a disk, " +
+				"so locked versions are now kept as they were before the new disk came; the audit log has it")
+		}
 		if !errors.Is(err, control.ErrNoServer) && protocol.KindOf(err) != protocol.Locked {
 			return resp, err
 		}

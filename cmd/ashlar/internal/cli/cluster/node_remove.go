@@ -27,6 +27,9 @@ func nodeRemoveCommand(a *app.App) *cobra.Command {
 			sayCost()
 		}
 		err := c.Remove(ctx, n, loss)
+		if !loss && protocol.KindOf(err) == protocol.Locked {
+			_, err = swapHere(ctx, a, giveup.Swap{Node: n}, err)
+		}
 		if kind := protocol.KindOf(err); !loss && (kind == protocol.PreconditionFailed || kind == protocol.Unavailable) {
 			defer sayCost()
 		}

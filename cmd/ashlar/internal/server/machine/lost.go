@@ -191,20 +191,27 @@ func (m *Machine) removeInBreakGlassMode(ctx context.Context, node uint32, refus
 	}
 	defer own.Close()
 	c := admin.New(own)
+	m.log.Warn("the cluster has object lock, so a lost node is removed in break-glass mode (last-resort); the audit log has it", "node", node)
+	// The leader turns the mode on for this one change, unless it has no TLS or is of release 0.8.
+	if err := c.Remove(ctx, node, true); protocol.KindOf(err) != protocol.Locked {
+		return err
+	}
 	if err := c.LastResort(ctx, false); err != nil {
 		return errors.Join(refused, err)
 	}
-	m.log.Warn("the cluster has object lock, so a lost node is removed in break-glass mode (last-resort); the audit log has it", "node", node)
 	return errors.Join(c.Remove(ctx, node, true), c.LastResort(ctx, true))
 }
 
-// Swap applies a plan with the certificate of this machine's metaserver.
+// Swap applies a plan, or removes a node, with the certificate of this machine's metaserver.
 func (m *Machine) Swap(ctx context.Context, q giveup.Swap) (*pb.LayoutApplyAnswer, error) {
 	own, err := m.openAsMetaserver(ctx)
 	if own == nil {
 		return nil, cmp.Or(err, error(protocol.Errorf(protocol.Locked, "this machine has no metaserver")))
 	}
 	defer own.Close()
+	if q.Plan == nil {
+		return &pb.LayoutApplyAnswer{}, admin.New(own).Remove(ctx, q.Node, false)
+	}
 	return admin.New(own).Apply(ctx, q.Plan, q.Reason)
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/internal/health/advice"
@@ -125,10 +126,15 @@ func (m *Machine) removeIfRebuilt(ctx context.Context, status *pb.ClusterStatus,
 		}
 	}
 	err := admin.New(m.client).Remove(ctx, nodes[0], false)
-	// A successor that is the third node has raised the automatic replication factor. Only an operator may lower it.
+	// A successor that is the third node has raised the automatic replication factor. Only a metaserver may lower it.
+	if protocol.KindOf(err) == protocol.Locked && m.keptByLock != nodes[0] {
+		if _, err = m.Swap(ctx, giveup.Swap{Node: nodes[0]}); err == nil {
+			m.log.Warn("the replication factor or the write quorum is back at its former value, which went past object lock; the audit log has it")
+		}
+	}
 	if protocol.KindOf(err) == protocol.Locked {
 		if m.keptByLock != nodes[0] {
-			m.log.Warn("the blocks of a former disk are rebuilt, but its node stays until you run `ashlar node remove` in break-glass mode",
+			m.log.Warn("the blocks of a former disk are rebuilt, but object lock keeps its node; run `ashlar node remove` on the machine of a metaserver",
 				"node", nodes[0], "reason", err)
 		}
 		m.keptByLock = nodes[0]
