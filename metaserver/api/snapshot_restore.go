@@ -23,8 +23,35 @@ func (a *API) copyPast(ctx context.Context, q *pb.CopyPastRequest) (*pb.CopyPref
 // previewRestore returns one page of what a restore would do.
 func (a *API) previewRestore(ctx context.Context, q *pb.RestorePreviewRequest) (*pb.RestorePreviewAnswer, error) {
 	return read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, q, func(r state.Reader, q *pb.RestorePreviewRequest) (*pb.RestorePreviewAnswer, error) {
-		return state.PreviewRestore(r, q, a.cfg.Now().UnixMilli(), protocol.MaxListPage)
+		ans, err := state.PreviewRestore(r, q, a.cfg.Now().UnixMilli(), protocol.MaxListPage)
+		if d := deciderOf(ctx); d != nil && err == nil && ans.LeftOut != nil {
+			err = d.run(r, func() error {
+				return d.inPast(q.GetBucket(), q.GetAt(), func() error { return d.hideLeftOut(q, ans.LeftOut) })
+			})
+		}
+		return ans, err
 	})
+}
+
+// hideLeftOut clears the counts of what the caller may not read of every object below the prefix, which can be a whole name.
+func (d *decider) hideLeftOut(q namesPrefix, counts *pb.LeftOut) error {
+	rules, err := d.rulesOf(q.GetBucket())
+	if err != nil {
+		return err
+	}
+	may := func(action access.Action) bool {
+		return d.evaluate(access.Request{Action: action, Bucket: q.GetBucket(), Name: q.GetPrefix(), IsPrefix: true}, rules.Bucket, nil).Allowed
+	}
+	if !may(access.GetObjectRetention) {
+		counts.Retention = 0
+	}
+	if !may(access.GetObjectLegalHold) {
+		counts.LegalHold = 0
+	}
+	if !may(access.GetObjectACL) || !may(access.GetObjectVersionACL) {
+		counts.Acl, counts.Owner = 0, 0
+	}
+	return nil
 }
 
 // needsOfRestorePreview asks for the rights to read what the preview compares, and for none to change it.

@@ -40,10 +40,17 @@ func (a *applier) beginPrefixJob(job *record.PrefixJob, kind pb.AuditKind) *reco
 }
 
 func (a *applier) guardNewJob(job *record.PrefixJob) error {
+	if err := a.guardSources(job); err != nil {
+		return err
+	}
+	return a.guardJobLimits(job)
+}
+
+func (a *applier) guardSources(job *record.PrefixJob) error {
 	if !a.hasSources(job) {
 		return protocol.Errorf(protocol.NotFound, "no object begins with %s", protocol.Quote(job.Bucket+"/"+job.Prefix))
 	}
-	return a.guardJobLimits(job)
+	return nil
 }
 
 func (a *applier) guardJobLimits(job *record.PrefixJob) error {

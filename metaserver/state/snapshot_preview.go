@@ -24,11 +24,16 @@ func PreviewRestore(r Reader, q *pb.RestorePreviewRequest, nowUnixMs int64, budg
 		err = a.guardLevel(pointintime.Level)
 	}
 	_, refusal := a.findRestored(q.Bucket, q.At)
-	if err = cmp.Or(err, a.guardPast(q.Bucket, at), refusal); err != nil {
+	if err = cmp.Or(err, a.guardSourceMoment(q.Bucket, at), refusal); err != nil {
 		return nil, err
 	}
 	s := &copyStep{applier: a, job: newPastJob(restore), budget: budget}
 	s.job.Upto = VersionToPB(a.version())
+	if q.After == nil {
+		if err := a.guardSources(s.job); err != nil {
+			return nil, cmp.Or(a.err, err)
+		}
+	}
 	answer, done := &pb.RestorePreviewAnswer{}, q.After.GetName()
 	err = WalkAt(r, q.Bucket, q.Prefix, done, at, func(name string, past, current *record.Object) bool {
 		p := pendingCopy{name, &record.PendingCopy{}}

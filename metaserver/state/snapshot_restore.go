@@ -38,14 +38,8 @@ func (f *request) addCopyPast(q *pb.CopyPastRequest) {
 // copyPast starts a point-in-time copy or restore job. A restore takes its undo snapshot in the same log entry, so no
 // write falls between the snapshot and the start of the job.
 func (a *applier) copyPast(q *pb.CopyPastRequest) *record.Result {
-	at := VersionFromPB(q.At)
-	if err := cmp.Or(a.guardPast(q.Bucket, at), a.guardForkSnapshot(q.Bucket, at)); err != nil {
+	if err := a.guardSourceMoment(q.Bucket, VersionFromPB(q.At)); err != nil {
 		return a.refuseWith(err)
-	}
-	// The sources of such a job could still change, and it would copy its own copies.
-	if t, ok := pointintime.Parse(at); ok && t.Second > a.nowUnixMs/1000 {
-		return a.refuse(protocol.InvalidArgument, "%s is in the future, because the cluster's time is %s; give an earlier time",
-			text.Moment(at), text.Moment(pointintime.At(a.nowUnixMs).Version()))
 	}
 	job := newPastJob(q)
 	if q.Restore == nil {
@@ -62,6 +56,19 @@ func (a *applier) copyPast(q *pb.CopyPastRequest) *record.Result {
 		return a.refuseWith(err)
 	}
 	return a.storeNewJob(job, pb.AuditKind_AUDIT_KIND_RESTORE)
+}
+
+// guardSourceMoment refuses a moment that a job could not read until its end.
+func (a *applier) guardSourceMoment(bucket string, at protocol.Version) error {
+	if err := cmp.Or(a.guardPast(bucket, at), a.guardForkSnapshot(bucket, at)); err != nil {
+		return err
+	}
+	// The sources of such a job could still change, and it would copy its own copies.
+	if t, ok := pointintime.Parse(at); ok && t.Second > a.nowUnixMs/1000 {
+		return protocol.Errorf(protocol.InvalidArgument, "%s is in the future, because the cluster's time is %s; give an earlier time",
+			text.Moment(at), text.Moment(pointintime.At(a.nowUnixMs).Version()))
+	}
+	return nil
 }
 
 func newPastJob(q *pb.CopyPastRequest) *record.PrefixJob {

@@ -2,12 +2,16 @@ package past
 
 import (
 	"maps"
+	"regexp"
 
 	"github.com/ashlar/ashlar/integration/sim/seeded"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
+
+// excusedRefusals are those about other jobs and the undo snapshot, which a preview does not look at.
+var excusedRefusals = regexp.MustCompile(`changes the same objects|are running, which is the limit|has a snapshot \S+ already|snapshots, which is the limit`)
 
 // outcome is what a restore has done, or what its preview says.
 type outcome struct {
@@ -34,8 +38,14 @@ func (w *world) checkPreview(q *pb.CopyPastRequest) {
 		return twin.Apply(twin.m, w.term, 0, c)
 	}
 	begun := apply(&record.Command{Body: &record.Command_CopyPast{CopyPast: q}})
-	if begun == nil || begun.Kind != 0 {
-		return // Another job may be in the way, which a preview does not wait for.
+	if begun == nil {
+		return
+	}
+	if begun.Kind != 0 {
+		if refusal == nil && !excusedRefusals.MatchString(begun.Detail) {
+			w.Fail("preview", "%v has a preview, but is refused: %s", q, begun.Detail)
+		}
+		return
 	}
 	for range maxRounds {
 		step := apply(&record.Command{Body: &record.Command_CopyPrefixStep{CopyPrefixStep: &record.CopyPrefixStep{Job: begun.Version, Count: 8}}})

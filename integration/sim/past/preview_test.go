@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/sim/seeded"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -60,5 +61,51 @@ func TestPreviewComparesPartsAndTags(t *testing.T) {
 	}
 	if w.Failure != "" || w.Counts["preview compared"] == 0 || w.Counts["preview paused in an object"] == 0 {
 		t.Error(w.Failure, w.Counts)
+	}
+}
+
+func TestPreviewCountsLocksAndGrants(t *testing.T) {
+	w, bucket := newWorld(1, state.Open), buckets[0]
+	w.level = pointintime.Level
+	w.upgrade()
+	mustApply := func(c *record.Command) {
+		t.Helper()
+		if r := w.apply(c); r.Kind != 0 {
+			t.Fatalf("%v: %s %s", c, r.Detail, w.Failure)
+		}
+	}
+	mustApply(&record.Command{Body: &record.Command_CreateBucket{CreateBucket: &pb.BucketCreateRequest{
+		Bucket: bucket, Change: &pb.BucketChange{Versioning: pb.Versioning_VERSIONING_ENABLED, ObjectLock: true},
+	}}})
+	w.setTrash(bucket, true)
+	w.putParts("a", "1")
+	mustApply(&record.Command{Body: &record.Command_SetLock{SetLock: &pb.LockRequest{Bucket: bucket, Name: "a", Change: &pb.LockChange{
+		LegalHold: new(true), Retention: &pb.Retention{Mode: pb.LockMode_LOCK_MODE_COMPLIANCE, RetainUntilUnixMs: w.now + 1e9, AskedUnixMs: w.now},
+	}}}})
+	mustApply(&record.Command{Body: &record.Command_SetAttributes{SetAttributes: &pb.AttributesRequest{
+		Bucket: bucket, Name: "a", Change: &pb.AttributeChange{ReplaceAcl: true, Acl: &pb.ACL{Entries: []*pb.ACLEntry{{Grantee: protocol.Everybody, Permission: "READ"}}}},
+	}}})
+	q := &pb.CopyPastRequest{Bucket: bucket, At: state.VersionToPB(w.m.Version()), ToBucket: bucket, Restore: &pb.Restore{}}
+	w.putParts("a", "2")
+	expect := func(leftOut [5]uint64) {
+		t.Helper()
+		compared := w.Counts["preview compared"]
+		w.checkPreview(q)
+		if sum, _, err := w.preview(q); err != nil || sum.leftOut != leftOut || w.Counts["preview compared"] == compared || w.Failure != "" {
+			t.Errorf("the preview has %+v, %v; %s", sum, err, w.Failure)
+		}
+	}
+	expect([5]uint64{0, 0, 0, 1, 1})
+	block, err := (&pb.PublicAccessBlock{BlockPublicAcls: true}).MarshalVT()
+	w.Require(err)
+	mustApply(&record.Command{Body: &record.Command_UpdateBucket{UpdateBucket: &pb.BucketUpdateRequest{
+		Bucket: bucket, Change: &pb.BucketChange{Settings: []*pb.BucketSetting{{Kind: pb.SettingKind_SETTING_KIND_PUBLIC_ACCESS_BLOCK, Value: block}}},
+	}}})
+	expect([5]uint64{0, 1, 0, 1, 1})
+
+	q.At = state.VersionToPB(pointintime.At(w.now + 1e7).Version())
+	w.checkPreview(q)
+	if _, _, err := w.preview(q); protocol.KindOf(err) != protocol.InvalidArgument || w.Failure != "" {
+		t.Errorf("the preview of a future time: %v; %s", err, w.Failure)
 	}
 }

@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 func TestVersions(t *testing.T) {
@@ -128,4 +130,23 @@ func TestRestoreFromVersions(t *testing.T) {
 	s.Post(s.link(review, "/restore"), "confirm", "docs", "accept-incomplete", "on").Expect(200, "the versions that are left")
 	s.awaitJobs()
 	s.expect("changed", "then")
+}
+
+func TestPreviewCountsOnlyWhatTheKeyMayRead(t *testing.T) {
+	t.Parallel()
+	s := openSite(t, "docs", client.BucketChange{Versioning: client.VersioningEnabled, ObjectLock: true, TrashKeep: new(time.Hour)})
+	at := s.put("a", "then", client.WithLock(client.LockChange{LegalHold: new(true)})).Version
+	s.put("a", "now")
+	for denied, want := range map[string]uint64{"GetObjectRetention": 1, "GetObjectLegalHold": 0} {
+		policy := `{"Statement": {"Effect": "Deny", "Principal": "*", "Action": "s3:` + denied + `", "Resource": "arn:aws:s3:::docs/a"}}`
+		_, err := s.Client.SetBucket(t.Context(), "docs", client.BucketChange{Settings: &client.Settings{{Kind: pb.SettingKind_SETTING_KIND_POLICY, Value: []byte(policy)}}})
+		must(t, err)
+		c, err := s.Config.OpenWithKey(t.Context(), s.CreateKey("read,list,history:docs"))
+		must(t, err)
+		defer c.Close()
+		plan, err := query.PlanRestore(t.Context(), c, "docs", "", at, time.Time{}, func(query.Action, *client.Object) error { return nil })
+		if err != nil || plan.LeftOut.LegalHold != want {
+			t.Errorf("without %s: %+v, %v", denied, plan, err)
+		}
+	}
 }

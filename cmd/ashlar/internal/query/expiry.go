@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// maxExpiryWarnings bounds the rules that WarnOfExpiry names.
+// maxExpiryWarnings bounds the rules that ListExpiry names.
 const maxExpiryWarnings = 5
 
 // Restored says what a restore or an undelete brings back.
@@ -21,9 +21,22 @@ type Restored struct {
 	IsObject, HasVersions bool
 }
 
-// WarnOfExpiry names the lifecycle rules that may expire again what is restored, or none if c cannot read them.
-func WarnOfExpiry(ctx context.Context, c *client.Client, what Restored) (warnings []string) {
-	rules, _ := c.Lifecycle(ctx, what.Bucket)
+// WarnOfExpiry is ListExpiry, with a warning in place of its error.
+func WarnOfExpiry(ctx context.Context, c *client.Client, what Restored) []string {
+	warnings, err := ListExpiry(ctx, c, what)
+	if err != nil {
+		return []string{fmt.Sprintf("the lifecycle rules of %s could not be read, so check that none expires the restored objects again: %s",
+			what.Bucket, protocol.AsError(err).Detail)}
+	}
+	return warnings
+}
+
+// ListExpiry names the lifecycle rules that may expire again what is restored.
+func ListExpiry(ctx context.Context, c *client.Client, what Restored) (warnings []string, _ error) {
+	rules, err := c.Lifecycle(ctx, what.Bucket)
+	if err != nil {
+		return nil, err
+	}
 	for _, r := range rules.Named().Rules {
 		isBelow := !what.IsObject && !r.Disabled && strings.HasPrefix(r.Prefix, what.Prefix)
 		var effect string
@@ -44,5 +57,5 @@ func WarnOfExpiry(ctx context.Context, c *client.Client, what Restored) (warning
 		warnings = append(warnings, fmt.Sprintf("the lifecycle rule %s will expire the restored %s; to keep them, change the rule (`ashlar lifecycle show %s`)",
 			protocol.Quote(r.ID), effect, what.Bucket))
 	}
-	return warnings[:min(len(warnings), maxExpiryWarnings)]
+	return warnings[:min(len(warnings), maxExpiryWarnings)], nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/backup/carry"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -93,6 +94,7 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 		}
 		defer func() { releaseMoment(ctx, a, c, o.Bucket, kept, isSpare) }()
 	}
+	isDeleted := m.Snapshot == "" && kept == "" && !pointintime.Is(at) // A deleted bucket takes no snapshot.
 	j := cmdutil.CopyJob{App: a, Client: c, Verb: cmdutil.CopyVerb{Doing: "restoring", Does: "restores", Did: "restored"}}
 	job, err := j.Run(ctx, protocol.JobRestore, o, f.noWait, func(ctx context.Context) (client.Version, error) {
 		id, err := c.RestorePrefix(ctx, o.Bucket, o.Below(), at, client.Restore{KeepNew: f.keepNew, Undo: out.Undo})
@@ -108,8 +110,8 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 		return id, err
 	})
 	isRunning := job == nil && err == nil
-	if isRunning || job != nil && job.Objects > 0 {
-		restored := query.Restored{Bucket: o.Bucket, Prefix: o.Below(), HasVersions: job != nil && job.Copy.BucketReturn != nil}
+	if isRunning || job != nil && (job.Objects > 0 || isDeleted) {
+		restored := query.Restored{Bucket: o.Bucket, Prefix: o.Below(), HasVersions: isDeleted}
 		cmdutil.PrintWarnings(a, query.WarnOfExpiry(ctx, c, restored))
 	}
 	if job == nil {

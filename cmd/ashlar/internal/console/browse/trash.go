@@ -82,7 +82,10 @@ func undelete(r *web.Request) error {
 		next = web.BucketURL(bucket, "/trash", "q", param(r, "q"))
 	}
 	said := "Restored " + toastName(name)
-	if len(query.WarnOfExpiry(r.Context(), r.Client, query.Restored{Bucket: bucket, Prefix: name, IsObject: true})) > 0 {
+	// The object becomes the current version, so rules for noncurrent ones do not select it.
+	if rules, err := query.ListExpiry(r.Context(), r.Client, query.Restored{Bucket: bucket, Prefix: name, IsObject: true}); err != nil {
+		said += ". The lifecycle rules could not be read, and one may expire it again"
+	} else if len(rules) > 0 {
 		said += ". A lifecycle rule may expire it again"
 	}
 	return r.Done(next, said)
