@@ -44,7 +44,7 @@ func TestTableHasMediansAndRatios(t *testing.T) {
 | --- | ---: | ---: | ---: |
 | PUT 32 MiB, MB/s | 65 / - | 1.30 / - | 50 / - |
 | PUT 32 MiB until its parity is checked, MB/s | 60 / - | 1.33 / - | 45 / - |
-| PUT 32 MiB, servers' CPU s per GB | 7.0 / - |  | 7.0 / - |
+| PUT 32 MiB, servers' CPU s per GB | 7.0 / - | 1.00 / - | 7.0 / - |
 | PUT 32 MiB, bytes to disk per byte | 2.0 / - |  | 2.0 / - |
 `
 	if got != want {
