@@ -4,14 +4,16 @@ import (
 	"maps"
 	"regexp"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/ashlar/ashlar/integration/sim/seeded"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// excusedRefusals are those about other jobs and the undo snapshot, which a preview does not look at.
-var excusedRefusals = regexp.MustCompile(`changes the same objects|are running, which is the limit|has a snapshot \S+ already|snapshots, which is the limit`)
+// excusedRefusals are those about other jobs, which a preview does not look at.
+var excusedRefusals = regexp.MustCompile(`changes the same objects|are running, which is the limit`)
 
 // outcome is what a restore has done, or what its preview says.
 type outcome struct {
@@ -39,6 +41,13 @@ func (w *world) checkPreview(q *pb.CopyPastRequest) {
 	}
 	begun := apply(&record.Command{Body: &record.Command_CopyPast{CopyPast: q}})
 	if begun == nil {
+		return
+	}
+	if begun.Kind != 0 && q.Restore.Undo != "" {
+		// A preview names no undo snapshot, so it must agree with the restore that takes none.
+		plain := proto.CloneOf(q)
+		plain.Restore.Undo = ""
+		w.checkPreview(plain)
 		return
 	}
 	if begun.Kind != 0 {
