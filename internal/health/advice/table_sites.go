@@ -62,6 +62,11 @@ var (
 		cause:  "The move from MinIO lacks space, a drive or a key, or cannot read some objects. Clients are served.",
 		remedy: "Fix the cause, or make one of the offered choices with `ashlar minio move`.",
 	})
+	MinIOFilesRemain = define(Kind{
+		code: "minio-files-remain", severity: warning, topic: topicSites, page: "start/from-minio.md",
+		cause:  "A disk is running full, and MinIO's files still take space on it.",
+		remedy: "Add space, or free MinIO's files, which ends the way back to MinIO.",
+	})
 	ImportClosed = define(Kind{
 		code: "import-closed", severity: note, topic: topicSites, page: "recover/export.md",
 		cause:  "A bucket is not completely restored from an export. Until it is, only operators can use it.",
