@@ -783,7 +783,9 @@ type MetaMember struct {
 	// Its links to other members that do not work, by its own word.
 	BadLinks []*Link `protobuf:"bytes,1101,rep,name=bad_links,json=badLinks,proto3" json:"bad_links,omitempty"`
 	// By its own word, if MemberListRequest.with_disks asks for it. Absent if it has not responded.
-	Disk          *SharedDisk `protobuf:"bytes,1130,opt,name=disk,proto3" json:"disk,omitempty"`
+	Disk *SharedDisk `protobuf:"bytes,1130,opt,name=disk,proto3" json:"disk,omitempty"`
+	// The zone that it has announced. If empty, it is in the zone of the nodes on its machine.
+	Zone          string `protobuf:"bytes,1172,opt,name=zone,proto3" json:"zone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -921,6 +923,13 @@ func (x *MetaMember) GetDisk() *SharedDisk {
 		return x.Disk
 	}
 	return nil
+}
+
+func (x *MetaMember) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
 }
 
 // SharedDisk is the disk of a metaserver of `ashlar server`. The metaserver leaves the group with the node on its disk.
@@ -3529,7 +3538,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x0eending_stripes\x18o \x01(\x04R\rendingStripes\x12&\n" +
 	"\x0fstripes_by_lack\x18p \x03(\x04R\rstripesByLack\x12.\n" +
 	"\x13stripes_by_strength\x18q \x03(\x04R\x11stripesByStrength\x12\"\n" +
-	"\fborn_stripes\x18\xd4\x02 \x01(\x04R\vbornStripes\"\x9b\x04\n" +
+	"\fborn_stripes\x18\xd4\x02 \x01(\x04R\vbornStripes\"\xb0\x04\n" +
 	"\n" +
 	"MetaMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
@@ -3550,7 +3559,8 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"encryption\x121\n" +
 	"\asilence\x18\xcc\b \x01(\x0e2\x16.ashlar.v1.Link.ReasonR\asilence\x12-\n" +
 	"\tbad_links\x18\xcd\b \x03(\v2\x0f.ashlar.v1.LinkR\bbadLinks\x12*\n" +
-	"\x04disk\x18\xea\b \x01(\v2\x15.ashlar.v1.SharedDiskR\x04disk\"9\n" +
+	"\x04disk\x18\xea\b \x01(\v2\x15.ashlar.v1.SharedDiskR\x04disk\x12\x13\n" +
+	"\x04zone\x18\x94\t \x01(\tR\x04zone\"9\n" +
 	"\n" +
 	"SharedDisk\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12\x17\n" +

@@ -190,7 +190,10 @@ type BlockNode struct {
 	// The code for why_silent, whose words may change.
 	Silence Link_Reason `protobuf:"varint,1100,opt,name=silence,proto3,enum=ashlar.v1.Link_Reason" json:"silence,omitempty"`
 	// Its links to other nodes that do not work, by its own word.
-	BadLinks      []*Link `protobuf:"bytes,1101,rep,name=bad_links,json=badLinks,proto3" json:"bad_links,omitempty"`
+	BadLinks []*Link `protobuf:"bytes,1101,rep,name=bad_links,json=badLinks,proto3" json:"bad_links,omitempty"`
+	// The name of the machine of `ashlar server` that runs it. Empty for a separate blockserver, and for a node that
+	// has last registered below feature level 9.
+	Machine       string `protobuf:"bytes,1172,opt,name=machine,proto3" json:"machine,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -419,6 +422,13 @@ func (x *BlockNode) GetBadLinks() []*Link {
 		return x.BadLinks
 	}
 	return nil
+}
+
+func (x *BlockNode) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
 }
 
 // FolderEncryption describes a data folder, or all those of a node. If it is absent, they are plain.
@@ -707,7 +717,9 @@ type RegisterRequest struct {
 	// Of all its folders, as in FolderEncryption. Ignored below feature level 4.
 	Encryption EncryptionState `protobuf:"varint,310,opt,name=encryption,proto3,enum=ashlar.v1.EncryptionState" json:"encryption,omitempty"`
 	// The start of the last registration that each disk has recorded. Ignored below feature level 5.
-	LastStarts    [][]byte `protobuf:"bytes,590,rep,name=last_starts,json=lastStarts,proto3" json:"last_starts,omitempty"`
+	LastStarts [][]byte `protobuf:"bytes,590,rep,name=last_starts,json=lastStarts,proto3" json:"last_starts,omitempty"`
+	// As in BlockNode. Ignored below feature level 9.
+	Machine       string `protobuf:"bytes,1172,opt,name=machine,proto3" json:"machine,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -803,6 +815,13 @@ func (x *RegisterRequest) GetLastStarts() [][]byte {
 		return x.LastStarts
 	}
 	return nil
+}
+
+func (x *RegisterRequest) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
 }
 
 type RegisterAnswer struct {
@@ -1843,7 +1862,7 @@ var File_wire_node_proto protoreflect.FileDescriptor
 const file_wire_node_proto_rawDesc = "" +
 	"\n" +
 	"\x0fwire_node.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x0fwire_link.proto\"\xe4\a\n" +
+	"wire.proto\x1a\x0fwire_link.proto\"\xff\a\n" +
 	"\tBlockNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x12\n" +
@@ -1878,7 +1897,8 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x05disks\x18\xf9\x05 \x01(\rR\x05disks\x12\"\n" +
 	"\fmemory_bytes\x18\xfa\x05 \x01(\x04R\vmemoryBytes\x121\n" +
 	"\asilence\x18\xcc\b \x01(\x0e2\x16.ashlar.v1.Link.ReasonR\asilence\x12-\n" +
-	"\tbad_links\x18\xcd\b \x03(\v2\x0f.ashlar.v1.LinkR\bbadLinksB\x0f\n" +
+	"\tbad_links\x18\xcd\b \x03(\v2\x0f.ashlar.v1.LinkR\bbadLinks\x12\x19\n" +
+	"\amachine\x18\x94\t \x01(\tR\amachineB\x0f\n" +
 	"\r_refused_zone\"\xaf\x01\n" +
 	"\x10FolderEncryption\x120\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1a.ashlar.v1.EncryptionStateR\x05state\x12!\n" +
@@ -1903,7 +1923,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x04acks\x18\x02 \x01(\x04R\x04acks\x12%\n" +
 	"\x0ecapacity_bytes\x18\x03 \x01(\x04R\rcapacityBytes\x12\x1d\n" +
 	"\n" +
-	"used_bytes\x18\x04 \x01(\x04R\tusedBytes\"\xe5\x02\n" +
+	"used_bytes\x18\x04 \x01(\x04R\tusedBytes\"\x80\x03\n" +
 	"\x0fRegisterRequest\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\fR\bidentity\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x12\n" +
@@ -1917,7 +1937,8 @@ const file_wire_node_proto_rawDesc = "" +
 	"encryption\x18\xb6\x02 \x01(\x0e2\x1a.ashlar.v1.EncryptionStateR\n" +
 	"encryption\x12 \n" +
 	"\vlast_starts\x18\xce\x04 \x03(\fR\n" +
-	"lastStarts\"\xa0\x03\n" +
+	"lastStarts\x12\x19\n" +
+	"\amachine\x18\x94\t \x01(\tR\amachine\"\xa0\x03\n" +
 	"\x0eRegisterAnswer\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x18\n" +

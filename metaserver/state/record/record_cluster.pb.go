@@ -807,7 +807,9 @@ type MetaMember struct {
 	// From feature level 4 on; not set for a plain folder.
 	Encryption *pb.FolderEncryption `protobuf:"bytes,310,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	// From feature level 7 on; not set until the metaserver has announced them.
-	AccessFlags   *pb.AccessFlags `protobuf:"bytes,1000,opt,name=access_flags,json=accessFlags,proto3" json:"access_flags,omitempty"`
+	AccessFlags *pb.AccessFlags `protobuf:"bytes,1000,opt,name=access_flags,json=accessFlags,proto3" json:"access_flags,omitempty"`
+	// From feature level 9 on: its zone, or empty.
+	Zone          string `protobuf:"bytes,1172,opt,name=zone,proto3" json:"zone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -898,6 +900,13 @@ func (x *MetaMember) GetAccessFlags() *pb.AccessFlags {
 	return nil
 }
 
+func (x *MetaMember) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
 var File_record_cluster_proto protoreflect.FileDescriptor
 
 const file_record_cluster_proto_rawDesc = "" +
@@ -961,7 +970,7 @@ const file_record_cluster_proto_rawDesc = "" +
 	"\x04mark\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x04mark\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12\x1a\n" +
 	"\bmismatch\x18\x03 \x01(\bR\bmismatch\x12\x14\n" +
-	"\x05index\x18\x04 \x01(\x04R\x05index\"\xc4\x02\n" +
+	"\x05index\x18\x04 \x01(\x04R\x05index\"\xd9\x02\n" +
 	"\n" +
 	"MetaMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
@@ -973,7 +982,8 @@ const file_record_cluster_proto_rawDesc = "" +
 	"\n" +
 	"encryption\x18\xb6\x02 \x01(\v2\x1b.ashlar.v1.FolderEncryptionR\n" +
 	"encryption\x12:\n" +
-	"\faccess_flags\x18\xe8\a \x01(\v2\x16.ashlar.v1.AccessFlagsR\vaccessFlagsB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
+	"\faccess_flags\x18\xe8\a \x01(\v2\x16.ashlar.v1.AccessFlagsR\vaccessFlags\x12\x13\n" +
+	"\x04zone\x18\x94\t \x01(\tR\x04zoneB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
 
 var (
 	file_record_cluster_proto_rawDescOnce sync.Once

@@ -304,7 +304,9 @@ type Node struct {
 	// It does not end with a zero.
 	StripesByStrength []uint64 `protobuf:"varint,100,rep,packed,name=stripes_by_strength,json=stripesByStrength,proto3" json:"stripes_by_strength,omitempty"`
 	// From feature level 4 on: that of its present incarnation.
-	Encryption    pb.EncryptionState `protobuf:"varint,310,opt,name=encryption,proto3,enum=ashlar.v1.EncryptionState" json:"encryption,omitempty"`
+	Encryption pb.EncryptionState `protobuf:"varint,310,opt,name=encryption,proto3,enum=ashlar.v1.EncryptionState" json:"encryption,omitempty"`
+	// From feature level 9 on: the name of its machine, if `ashlar server` runs it.
+	Machine       string `protobuf:"bytes,1172,opt,name=machine,proto3" json:"machine,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -514,6 +516,13 @@ func (x *Node) GetEncryption() pb.EncryptionState {
 	return pb.EncryptionState(0)
 }
 
+func (x *Node) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
 type Disk struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Disk  []byte                 `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
@@ -608,7 +617,7 @@ const file_record_node_proto_rawDesc = "" +
 	"\x0eif_incarnation\x18\x04 \x01(\x04R\rifIncarnation\x12\x12\n" +
 	"\x04away\x18\x05 \x01(\bR\x04away\x12\x1f\n" +
 	"\vaccept_risk\x18\x06 \x01(\bR\n" +
-	"acceptRisk\"\xa4\a\n" +
+	"acceptRisk\"\xbf\a\n" +
 	"\x04Node\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\fR\bidentity\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x12\n" +
@@ -639,7 +648,8 @@ const file_record_node_proto_rawDesc = "" +
 	"\x13stripes_by_strength\x18d \x03(\x04R\x11stripesByStrength\x12;\n" +
 	"\n" +
 	"encryption\x18\xb6\x02 \x01(\x0e2\x1a.ashlar.v1.EncryptionStateR\n" +
-	"encryptionB\x0e\n" +
+	"encryption\x12\x19\n" +
+	"\amachine\x18\x94\t \x01(\tR\amachineB\x0e\n" +
 	"\f_former_zone\"t\n" +
 	"\x04Disk\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x12\n" +
