@@ -1229,7 +1229,9 @@ type BlockserverStatus struct {
 	HearsLeader   bool   `protobuf:"varint,592,opt,name=hears_leader,json=hearsLeader,proto3" json:"hears_leader,omitempty"`
 	LeaderAddress string `protobuf:"bytes,593,opt,name=leader_address,json=leaderAddress,proto3" json:"leader_address,omitempty"`
 	// Its links to other servers that do not work, by address. Releases before 0.8 do not tell.
-	BadLinks      []*Link `protobuf:"bytes,1110,rep,name=bad_links,json=badLinks,proto3" json:"bad_links,omitempty"`
+	BadLinks []*Link `protobuf:"bytes,1110,rep,name=bad_links,json=badLinks,proto3" json:"bad_links,omitempty"`
+	// It has announced that it is about to stop, so no other server may rely on it. Releases before 0.9 do not tell.
+	IsStopping    bool `protobuf:"varint,1260,opt,name=is_stopping,json=isStopping,proto3" json:"is_stopping,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1409,6 +1411,13 @@ func (x *BlockserverStatus) GetBadLinks() []*Link {
 		return x.BadLinks
 	}
 	return nil
+}
+
+func (x *BlockserverStatus) GetIsStopping() bool {
+	if x != nil {
+		return x.IsStopping
+	}
+	return false
 }
 
 // Order is one task for one node.
@@ -1966,7 +1975,7 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x1f\n" +
 	"\vaccept_loss\x18\x02 \x01(\bR\n" +
 	"acceptLoss\"\x12\n" +
-	"\x10ForgetDiskAnswer\"\xf7\x05\n" +
+	"\x10ForgetDiskAnswer\"\x99\x06\n" +
 	"\x11BlockserverStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\rR\x04node\x12 \n" +
@@ -1992,7 +2001,9 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\x05start\x18\xcf\x04 \x01(\fR\x05start\x12\"\n" +
 	"\fhears_leader\x18\xd0\x04 \x01(\bR\vhearsLeader\x12&\n" +
 	"\x0eleader_address\x18\xd1\x04 \x01(\tR\rleaderAddress\x12-\n" +
-	"\tbad_links\x18\xd6\b \x03(\v2\x0f.ashlar.v1.LinkR\bbadLinks\"\xe8\x02\n" +
+	"\tbad_links\x18\xd6\b \x03(\v2\x0f.ashlar.v1.LinkR\bbadLinks\x12 \n" +
+	"\vis_stopping\x18\xec\t \x01(\bR\n" +
+	"isStopping\"\xe8\x02\n" +
 	"\x05Order\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12(\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x14.ashlar.v1.OrderKindR\x04kind\x12\x12\n" +

@@ -930,6 +930,18 @@ func (m *BlockserverStatus) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.IsStopping {
+		i--
+		if m.IsStopping {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x4e
+		i--
+		dAtA[i] = 0xe0
+	}
 	if len(m.BadLinks) > 0 {
 		for iNdEx := len(m.BadLinks) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.BadLinks[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -1950,6 +1962,9 @@ func (m *BlockserverStatus) SizeVT() (n int) {
 			l = e.SizeVT()
 			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.IsStopping {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -5035,6 +5050,26 @@ func (m *BlockserverStatus) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 1260:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field IsStopping", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.IsStopping = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

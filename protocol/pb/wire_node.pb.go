@@ -1527,7 +1527,10 @@ type NodeStopRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  uint32                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
 	// The most blocks to list that would have too few copies.
-	Limit         uint32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	Limit uint32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	// If node is 0, the question is about these nodes and metaservers together. Releases before 0.9 respond with not-found.
+	Nodes         []uint32 `protobuf:"varint,1260,rep,packed,name=nodes,proto3" json:"nodes,omitempty"`
+	Members       []string `protobuf:"bytes,1261,rep,name=members,proto3" json:"members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1576,6 +1579,20 @@ func (x *NodeStopRequest) GetLimit() uint32 {
 	return 0
 }
 
+func (x *NodeStopRequest) GetNodes() []uint32 {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *NodeStopRequest) GetMembers() []string {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
 type NodeStopAnswer struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	MayStop bool                   `protobuf:"varint,1,opt,name=may_stop,json=mayStop,proto3" json:"may_stop,omitempty"`
@@ -1586,8 +1603,10 @@ type NodeStopAnswer struct {
 	Critical       []byte   `protobuf:"bytes,3,opt,name=critical,proto3" json:"critical,omitempty"`
 	CriticalBlocks uint64   `protobuf:"varint,4,opt,name=critical_blocks,json=criticalBlocks,proto3" json:"critical_blocks,omitempty"`
 	Version        *Version `protobuf:"bytes,5,opt,name=version,proto3" json:"version,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// With a no: the cluster would need these servers just as much if all were well, so waiting does not help.
+	AlwaysNeeded  bool `protobuf:"varint,1260,opt,name=always_needed,json=alwaysNeeded,proto3" json:"always_needed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeStopAnswer) Reset() {
@@ -1653,6 +1672,13 @@ func (x *NodeStopAnswer) GetVersion() *Version {
 		return x.Version
 	}
 	return nil
+}
+
+func (x *NodeStopAnswer) GetAlwaysNeeded() bool {
+	if x != nil {
+		return x.AlwaysNeeded
+	}
+	return false
 }
 
 // NodeSetRequest starts or ends a node's maintenance.
@@ -1997,16 +2023,19 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x15classes_without_space\x18\xfe\b \x01(\rR\x13classesWithoutSpace\"i\n" +
 	"\x0eNodeListAnswer\x12)\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x13.ashlar.v1.NodeInfoR\x05nodes\x12,\n" +
-	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\";\n" +
+	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"m\n" +
 	"\x0fNodeStopRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\rR\x05limit\"\xb0\x01\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x15\n" +
+	"\x05nodes\x18\xec\t \x03(\rR\x05nodes\x12\x19\n" +
+	"\amembers\x18\xed\t \x03(\tR\amembers\"\xd6\x01\n" +
 	"\x0eNodeStopAnswer\x12\x19\n" +
 	"\bmay_stop\x18\x01 \x01(\bR\amayStop\x12\x10\n" +
 	"\x03why\x18\x02 \x01(\tR\x03why\x12\x1a\n" +
 	"\bcritical\x18\x03 \x01(\fR\bcritical\x12'\n" +
 	"\x0fcritical_blocks\x18\x04 \x01(\x04R\x0ecriticalBlocks\x12,\n" +
-	"\aversion\x18\x05 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"q\n" +
+	"\aversion\x18\x05 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12$\n" +
+	"\ralways_needed\x18\xec\t \x01(\bR\falwaysNeeded\"q\n" +
 	"\x0eNodeSetRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12*\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x14.ashlar.v1.NodeStateR\x05state\x12\x1f\n" +
