@@ -206,7 +206,7 @@ func TestFinalization(t *testing.T) {
 			b := newUpgradeBed(t)
 			b.stop()
 			b.mustApply(&record.Command{Body: &record.Command_Delete{Delete: &pb.DeleteRequest{
-				Bucket: protocol.BackupBucket, Items: []*pb.DeleteItem{{Name: "upgrade-to-level-8"}},
+				Bucket: protocol.BackupBucket, Items: []*pb.DeleteItem{{Name: "upgrade-to-level-9"}},
 			}}})
 			b.mustApply(&record.Command{Body: &record.Command_Commit{Commit: &pb.CommitRequest{
 				Bucket: protocol.BackupBucket, Name: "upgrade-to-level-6", UserMetadata: []*pb.Meta{{Key: "record1", Value: `{"generation":1,"held":true}`}},

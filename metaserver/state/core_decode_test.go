@@ -220,6 +220,9 @@ func TestLevelsIgnoreLaterFields(t *testing.T) {
 	t.Run("level 7", func(t *testing.T) {
 		testIgnoresLaterFields(t, 7, samplesAt(7, sampleLevel2(), sampleLevel3(), sampleLevel4(), sampleLevel5(), sampleLevel6(), sampleLevel7()))
 	})
+	t.Run("level 8", func(t *testing.T) {
+		testIgnoresLaterFields(t, 8, samplesAt(8, sampleLevel2(), sampleLevel3(), sampleLevel4(), sampleLevel5(), sampleLevel6(), sampleLevel7(), sampleLevel8()))
+	})
 }
 
 // testIgnoresLaterFields adds fields that the release of a level does not know to the samples.

@@ -86,15 +86,17 @@ import (
 //	   a restore replaces no null version (prefix_copy.go)
 //	   audit rows name keys, the clients of gateways and the senders of jobs (audit_write.go), and leave summaries (audit_summary.go)
 //	   the leader keeps a history of findings (cluster_findings.go)
-const FeatureLevel = 8
+//	9  a member that does not support it is refused, as at every level
+//	   imported versions can keep their age for lifecycle rules (lifecycle_age.go)
+const FeatureLevel = 9
 
 // Level returns the current feature level; 0 before Bootstrap.
 func (m *Machine) Level() uint32 { return m.cluster.Settings.GetFeatureLevel() }
 
-// level returns the current feature level. A command that changed with level 8 has this
+// level returns the current feature level. A command that changed with level 9 has this
 // form:
 //
-//	if a.level() >= 8 { ... }
+//	if a.level() >= 9 { ... }
 //
 // Below the new feature level, a command must behave exactly as in older builds. decodeCommands hides newer message
 // fields at lower levels, so such a field needs no level check. A new field of Command itself, a new enum value and a

@@ -1969,8 +1969,10 @@ type BucketGetAnswer struct {
 	// Otherwise these are a Replica with source, promoted, filter and complete, and the version of its cursor.
 	Replica        []byte   `protobuf:"bytes,332,opt,name=replica,proto3" json:"replica,omitempty"`
 	ReplicaVersion *Version `protobuf:"bytes,333,opt,name=replica_version,json=replicaVersion,proto3" json:"replica_version,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Set if the request names SETTING_KIND_LIFECYCLE, and the bucket has rules.
+	LifecycleClocks *LifecycleClocks `protobuf:"bytes,1190,opt,name=lifecycle_clocks,json=lifecycleClocks,proto3" json:"lifecycle_clocks,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *BucketGetAnswer) Reset() {
@@ -2050,6 +2052,86 @@ func (x *BucketGetAnswer) GetReplicaVersion() *Version {
 		return x.ReplicaVersion
 	}
 	return nil
+}
+
+func (x *BucketGetAnswer) GetLifecycleClocks() *LifecycleClocks {
+	if x != nil {
+		return x.LifecycleClocks
+	}
+	return nil
+}
+
+// LifecycleClocks says how far time has come for a bucket's lifecycle rules. They count only the time that the log has counted.
+type LifecycleClocks struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The metaserver's clock.
+	NowUnixMs int64 `protobuf:"varint,1,opt,name=now_unix_ms,json=nowUnixMs,proto3" json:"now_unix_ms,omitempty"`
+	// The date for rules that name one.
+	RulesUnixMs int64 `protobuf:"varint,2,opt,name=rules_unix_ms,json=rulesUnixMs,proto3" json:"rules_unix_ms,omitempty"`
+	// The date for versions that are imported with keeps_age. 0: they would keep no age.
+	SourceUnixMs int64 `protobuf:"varint,3,opt,name=source_unix_ms,json=sourceUnixMs,proto3" json:"source_unix_ms,omitempty"`
+	// The rules expire nothing at present.
+	Paused        bool `protobuf:"varint,4,opt,name=paused,proto3" json:"paused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LifecycleClocks) Reset() {
+	*x = LifecycleClocks{}
+	mi := &file_wire_bucket_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LifecycleClocks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LifecycleClocks) ProtoMessage() {}
+
+func (x *LifecycleClocks) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_bucket_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LifecycleClocks.ProtoReflect.Descriptor instead.
+func (*LifecycleClocks) Descriptor() ([]byte, []int) {
+	return file_wire_bucket_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *LifecycleClocks) GetNowUnixMs() int64 {
+	if x != nil {
+		return x.NowUnixMs
+	}
+	return 0
+}
+
+func (x *LifecycleClocks) GetRulesUnixMs() int64 {
+	if x != nil {
+		return x.RulesUnixMs
+	}
+	return 0
+}
+
+func (x *LifecycleClocks) GetSourceUnixMs() int64 {
+	if x != nil {
+		return x.SourceUnixMs
+	}
+	return 0
+}
+
+func (x *LifecycleClocks) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
 }
 
 var File_wire_bucket_proto protoreflect.FileDescriptor
@@ -2235,7 +2317,7 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\x05level\x18\x02 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x123\n" +
 	"\vmin_version\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\n" +
 	"minVersion\x122\n" +
-	"\bsettings\x18\x04 \x03(\x0e2\x16.ashlar.v1.SettingKindR\bsettings\"\xbe\x02\n" +
+	"\bsettings\x18\x04 \x03(\x0e2\x16.ashlar.v1.SettingKindR\bsettings\"\x86\x03\n" +
 	"\x0fBucketGetAnswer\x12-\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x15.ashlar.v1.BucketInfoR\x06bucket\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12!\n" +
@@ -2244,7 +2326,13 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\vis_original\x18\xcb\x02 \x01(\bR\n" +
 	"isOriginal\x12\x19\n" +
 	"\areplica\x18\xcc\x02 \x01(\fR\areplica\x12<\n" +
-	"\x0freplica_version\x18\xcd\x02 \x01(\v2\x12.ashlar.v1.VersionR\x0ereplicaVersion*R\n" +
+	"\x0freplica_version\x18\xcd\x02 \x01(\v2\x12.ashlar.v1.VersionR\x0ereplicaVersion\x12F\n" +
+	"\x10lifecycle_clocks\x18\xa6\t \x01(\v2\x1a.ashlar.v1.LifecycleClocksR\x0flifecycleClocks\"\x93\x01\n" +
+	"\x0fLifecycleClocks\x12\x1e\n" +
+	"\vnow_unix_ms\x18\x01 \x01(\x03R\tnowUnixMs\x12\"\n" +
+	"\rrules_unix_ms\x18\x02 \x01(\x03R\vrulesUnixMs\x12$\n" +
+	"\x0esource_unix_ms\x18\x03 \x01(\x03R\fsourceUnixMs\x12\x16\n" +
+	"\x06paused\x18\x04 \x01(\bR\x06paused*R\n" +
 	"\n" +
 	"Versioning\x12\x12\n" +
 	"\x0eVERSIONING_OFF\x10\x00\x12\x16\n" +
@@ -2284,7 +2372,7 @@ func file_wire_bucket_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_bucket_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_wire_bucket_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_wire_bucket_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_wire_bucket_proto_goTypes = []any{
 	(Versioning)(0),              // 0: ashlar.v1.Versioning
 	(BucketState)(0),             // 1: ashlar.v1.BucketState
@@ -2310,79 +2398,81 @@ var file_wire_bucket_proto_goTypes = []any{
 	(*BucketSetAnswer)(nil),      // 21: ashlar.v1.BucketSetAnswer
 	(*BucketGetRequest)(nil),     // 22: ashlar.v1.BucketGetRequest
 	(*BucketGetAnswer)(nil),      // 23: ashlar.v1.BucketGetAnswer
-	(*Version)(nil),              // 24: ashlar.v1.Version
-	(*Amount)(nil),               // 25: ashlar.v1.Amount
-	(*DefaultRetention)(nil),     // 26: ashlar.v1.DefaultRetention
-	(*SnapshotRef)(nil),          // 27: ashlar.v1.SnapshotRef
-	(*SnapshotSchedule)(nil),     // 28: ashlar.v1.SnapshotSchedule
-	(Compression)(0),             // 29: ashlar.v1.Compression
-	(*Precondition)(nil),         // 30: ashlar.v1.Precondition
-	(*Call)(nil),                 // 31: ashlar.v1.Call
-	(*AttributeChange)(nil),      // 32: ashlar.v1.AttributeChange
-	(Level)(0),                   // 33: ashlar.v1.Level
+	(*LifecycleClocks)(nil),      // 24: ashlar.v1.LifecycleClocks
+	(*Version)(nil),              // 25: ashlar.v1.Version
+	(*Amount)(nil),               // 26: ashlar.v1.Amount
+	(*DefaultRetention)(nil),     // 27: ashlar.v1.DefaultRetention
+	(*SnapshotRef)(nil),          // 28: ashlar.v1.SnapshotRef
+	(*SnapshotSchedule)(nil),     // 29: ashlar.v1.SnapshotSchedule
+	(Compression)(0),             // 30: ashlar.v1.Compression
+	(*Precondition)(nil),         // 31: ashlar.v1.Precondition
+	(*Call)(nil),                 // 32: ashlar.v1.Call
+	(*AttributeChange)(nil),      // 33: ashlar.v1.AttributeChange
+	(Level)(0),                   // 34: ashlar.v1.Level
 }
 var file_wire_bucket_proto_depIdxs = []int32{
-	24, // 0: ashlar.v1.BucketInfo.version:type_name -> ashlar.v1.Version
+	25, // 0: ashlar.v1.BucketInfo.version:type_name -> ashlar.v1.Version
 	1,  // 1: ashlar.v1.BucketInfo.state:type_name -> ashlar.v1.BucketState
-	24, // 2: ashlar.v1.BucketInfo.created:type_name -> ashlar.v1.Version
+	25, // 2: ashlar.v1.BucketInfo.created:type_name -> ashlar.v1.Version
 	9,  // 3: ashlar.v1.BucketInfo.settings:type_name -> ashlar.v1.BucketSetting
-	24, // 4: ashlar.v1.BucketInfo.lifecycle:type_name -> ashlar.v1.Version
+	25, // 4: ashlar.v1.BucketInfo.lifecycle:type_name -> ashlar.v1.Version
 	0,  // 5: ashlar.v1.BucketInfo.versioning:type_name -> ashlar.v1.Versioning
-	25, // 6: ashlar.v1.BucketInfo.quota:type_name -> ashlar.v1.Amount
-	26, // 7: ashlar.v1.BucketInfo.default_retention:type_name -> ashlar.v1.DefaultRetention
-	27, // 8: ashlar.v1.BucketInfo.shows:type_name -> ashlar.v1.SnapshotRef
-	28, // 9: ashlar.v1.BucketInfo.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
-	27, // 10: ashlar.v1.BucketInfo.website_snapshot:type_name -> ashlar.v1.SnapshotRef
-	29, // 11: ashlar.v1.BucketInfo.compression:type_name -> ashlar.v1.Compression
+	26, // 6: ashlar.v1.BucketInfo.quota:type_name -> ashlar.v1.Amount
+	27, // 7: ashlar.v1.BucketInfo.default_retention:type_name -> ashlar.v1.DefaultRetention
+	28, // 8: ashlar.v1.BucketInfo.shows:type_name -> ashlar.v1.SnapshotRef
+	29, // 9: ashlar.v1.BucketInfo.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
+	28, // 10: ashlar.v1.BucketInfo.website_snapshot:type_name -> ashlar.v1.SnapshotRef
+	30, // 11: ashlar.v1.BucketInfo.compression:type_name -> ashlar.v1.Compression
 	5,  // 12: ashlar.v1.BucketInfo.unfinished_fork:type_name -> ashlar.v1.UnfinishedFork
-	24, // 13: ashlar.v1.UnfinishedFork.job:type_name -> ashlar.v1.Version
+	25, // 13: ashlar.v1.UnfinishedFork.job:type_name -> ashlar.v1.Version
 	2,  // 14: ashlar.v1.BucketSetting.kind:type_name -> ashlar.v1.SettingKind
-	24, // 15: ashlar.v1.BucketSetting.version:type_name -> ashlar.v1.Version
-	30, // 16: ashlar.v1.BucketSetting.precondition:type_name -> ashlar.v1.Precondition
+	25, // 15: ashlar.v1.BucketSetting.version:type_name -> ashlar.v1.Version
+	31, // 16: ashlar.v1.BucketSetting.precondition:type_name -> ashlar.v1.Precondition
 	9,  // 17: ashlar.v1.BucketChange.settings:type_name -> ashlar.v1.BucketSetting
 	0,  // 18: ashlar.v1.BucketChange.versioning:type_name -> ashlar.v1.Versioning
-	26, // 19: ashlar.v1.BucketChange.default_retention:type_name -> ashlar.v1.DefaultRetention
-	27, // 20: ashlar.v1.BucketChange.shows:type_name -> ashlar.v1.SnapshotRef
-	28, // 21: ashlar.v1.BucketChange.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
+	27, // 19: ashlar.v1.BucketChange.default_retention:type_name -> ashlar.v1.DefaultRetention
+	28, // 20: ashlar.v1.BucketChange.shows:type_name -> ashlar.v1.SnapshotRef
+	29, // 21: ashlar.v1.BucketChange.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
 	8,  // 22: ashlar.v1.BucketChange.website_switch:type_name -> ashlar.v1.WebsiteSwitch
-	29, // 23: ashlar.v1.BucketChange.compression:type_name -> ashlar.v1.Compression
-	31, // 24: ashlar.v1.BucketCreateRequest.call:type_name -> ashlar.v1.Call
+	30, // 23: ashlar.v1.BucketChange.compression:type_name -> ashlar.v1.Compression
+	32, // 24: ashlar.v1.BucketCreateRequest.call:type_name -> ashlar.v1.Call
 	10, // 25: ashlar.v1.BucketCreateRequest.change:type_name -> ashlar.v1.BucketChange
-	31, // 26: ashlar.v1.BucketForkRequest.call:type_name -> ashlar.v1.Call
-	24, // 27: ashlar.v1.BucketForkRequest.at:type_name -> ashlar.v1.Version
+	32, // 26: ashlar.v1.BucketForkRequest.call:type_name -> ashlar.v1.Call
+	25, // 27: ashlar.v1.BucketForkRequest.at:type_name -> ashlar.v1.Version
 	9,  // 28: ashlar.v1.BucketForkRequest.settings:type_name -> ashlar.v1.BucketSetting
-	31, // 29: ashlar.v1.BucketUpdateRequest.call:type_name -> ashlar.v1.Call
+	32, // 29: ashlar.v1.BucketUpdateRequest.call:type_name -> ashlar.v1.Call
 	10, // 30: ashlar.v1.BucketUpdateRequest.change:type_name -> ashlar.v1.BucketChange
-	24, // 31: ashlar.v1.BucketUpdateRequest.if_version:type_name -> ashlar.v1.Version
-	31, // 32: ashlar.v1.BucketDeleteRequest.call:type_name -> ashlar.v1.Call
-	24, // 33: ashlar.v1.BucketDeleteRequest.created:type_name -> ashlar.v1.Version
+	25, // 31: ashlar.v1.BucketUpdateRequest.if_version:type_name -> ashlar.v1.Version
+	32, // 32: ashlar.v1.BucketDeleteRequest.call:type_name -> ashlar.v1.Call
+	25, // 33: ashlar.v1.BucketDeleteRequest.created:type_name -> ashlar.v1.Version
 	4,  // 34: ashlar.v1.BucketChangeAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	24, // 35: ashlar.v1.BucketChangeAnswer.version:type_name -> ashlar.v1.Version
+	25, // 35: ashlar.v1.BucketChangeAnswer.version:type_name -> ashlar.v1.Version
 	3,  // 36: ashlar.v1.BucketAdoptRequest.step:type_name -> ashlar.v1.BucketAdoptRequest.Step
 	17, // 37: ashlar.v1.BucketAdoptRequest.items:type_name -> ashlar.v1.AdoptItem
-	24, // 38: ashlar.v1.AdoptItem.source_version:type_name -> ashlar.v1.Version
+	25, // 38: ashlar.v1.AdoptItem.source_version:type_name -> ashlar.v1.Version
 	9,  // 39: ashlar.v1.AdoptItem.setting:type_name -> ashlar.v1.BucketSetting
-	24, // 40: ashlar.v1.AdoptItem.origin:type_name -> ashlar.v1.Version
-	32, // 41: ashlar.v1.AdoptItem.change:type_name -> ashlar.v1.AttributeChange
-	33, // 42: ashlar.v1.BucketListRequest.level:type_name -> ashlar.v1.Level
-	24, // 43: ashlar.v1.BucketListRequest.min_version:type_name -> ashlar.v1.Version
+	25, // 40: ashlar.v1.AdoptItem.origin:type_name -> ashlar.v1.Version
+	33, // 41: ashlar.v1.AdoptItem.change:type_name -> ashlar.v1.AttributeChange
+	34, // 42: ashlar.v1.BucketListRequest.level:type_name -> ashlar.v1.Level
+	25, // 43: ashlar.v1.BucketListRequest.min_version:type_name -> ashlar.v1.Version
 	4,  // 44: ashlar.v1.BucketListAnswer.buckets:type_name -> ashlar.v1.BucketInfo
-	24, // 45: ashlar.v1.BucketListAnswer.version:type_name -> ashlar.v1.Version
-	24, // 46: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
-	31, // 47: ashlar.v1.BucketSetRequest.call:type_name -> ashlar.v1.Call
+	25, // 45: ashlar.v1.BucketListAnswer.version:type_name -> ashlar.v1.Version
+	25, // 46: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
+	32, // 47: ashlar.v1.BucketSetRequest.call:type_name -> ashlar.v1.Call
 	4,  // 48: ashlar.v1.BucketSetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	24, // 49: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
-	33, // 50: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
-	24, // 51: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
+	25, // 49: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
+	34, // 50: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
+	25, // 51: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
 	2,  // 52: ashlar.v1.BucketGetRequest.settings:type_name -> ashlar.v1.SettingKind
 	4,  // 53: ashlar.v1.BucketGetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	24, // 54: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
-	24, // 55: ashlar.v1.BucketGetAnswer.replica_version:type_name -> ashlar.v1.Version
-	56, // [56:56] is the sub-list for method output_type
-	56, // [56:56] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	25, // 54: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
+	25, // 55: ashlar.v1.BucketGetAnswer.replica_version:type_name -> ashlar.v1.Version
+	24, // 56: ashlar.v1.BucketGetAnswer.lifecycle_clocks:type_name -> ashlar.v1.LifecycleClocks
+	57, // [57:57] is the sub-list for method output_type
+	57, // [57:57] is the sub-list for method input_type
+	57, // [57:57] is the sub-list for extension type_name
+	57, // [57:57] is the sub-list for extension extendee
+	0,  // [0:57] is the sub-list for field type_name
 }
 
 func init() { file_wire_bucket_proto_init() }
@@ -2404,7 +2494,7 @@ func file_wire_bucket_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_bucket_proto_rawDesc), len(file_wire_bucket_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -91,7 +91,12 @@ type Import struct {
 	// Go on although this replaces, hides or changes an object that was written in this cluster.
 	Overwrite bool `protobuf:"varint,4,opt,name=overwrite,proto3" json:"overwrite,omitempty"`
 	// It moves if the request succeeds, and only then.
-	Cursor        *CursorMove `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Cursor *CursorMove `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// The rest is ignored below feature level 9.
+	// With the step CURSOR: a time that the source has reached, by the clock that has dated its versions.
+	SourceUnixMs int64 `protobuf:"varint,1190,opt,name=source_unix_ms,json=sourceUnixMs,proto3" json:"source_unix_ms,omitempty"`
+	// For a new version or marker: lifecycle rules count the age that it had at the bucket's last source_unix_ms.
+	KeepsAge      bool `protobuf:"varint,1191,opt,name=keeps_age,json=keepsAge,proto3" json:"keeps_age,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -159,6 +164,20 @@ func (x *Import) GetCursor() *CursorMove {
 		return x.Cursor
 	}
 	return nil
+}
+
+func (x *Import) GetSourceUnixMs() int64 {
+	if x != nil {
+		return x.SourceUnixMs
+	}
+	return 0
+}
+
+func (x *Import) GetKeepsAge() bool {
+	if x != nil {
+		return x.KeepsAge
+	}
+	return false
 }
 
 type CursorMove struct {
@@ -575,14 +594,16 @@ var File_wire_import_proto protoreflect.FileDescriptor
 const file_wire_import_proto_rawDesc = "" +
 	"\n" +
 	"\x11wire_import.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x15wire_attributes.proto\x1a\x0fwire_lock.proto\"\xc8\x01\n" +
+	"wire.proto\x1a\x15wire_attributes.proto\x1a\x0fwire_lock.proto\"\x8d\x02\n" +
 	"\x06Import\x12\x1d\n" +
 	"\n" +
 	"version_id\x18\x01 \x01(\tR\tversionId\x12(\n" +
 	"\x10modified_unix_ms\x18\x02 \x01(\x03R\x0emodifiedUnixMs\x12(\n" +
 	"\x05after\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\x05after\x12\x1c\n" +
 	"\toverwrite\x18\x04 \x01(\bR\toverwrite\x12-\n" +
-	"\x06cursor\x18\x05 \x01(\v2\x15.ashlar.v1.CursorMoveR\x06cursor\"v\n" +
+	"\x06cursor\x18\x05 \x01(\v2\x15.ashlar.v1.CursorMoveR\x06cursor\x12%\n" +
+	"\x0esource_unix_ms\x18\xa6\t \x01(\x03R\fsourceUnixMs\x12\x1c\n" +
+	"\tkeeps_age\x18\xa7\t \x01(\bR\bkeepsAge\"v\n" +
 	"\n" +
 	"CursorMove\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12&\n" +

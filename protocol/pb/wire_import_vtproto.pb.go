@@ -48,6 +48,25 @@ func (m *Import) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.KeepsAge {
+		i--
+		if m.KeepsAge {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x4a
+		i--
+		dAtA[i] = 0xb8
+	}
+	if m.SourceUnixMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.SourceUnixMs))
+		i--
+		dAtA[i] = 0x4a
+		i--
+		dAtA[i] = 0xb0
+	}
 	if m.Cursor != nil {
 		size, err := m.Cursor.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -506,6 +525,12 @@ func (m *Import) SizeVT() (n int) {
 		l = m.Cursor.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.SourceUnixMs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.SourceUnixMs))
+	}
+	if m.KeepsAge {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -832,6 +857,45 @@ func (m *Import) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 1190:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SourceUnixMs", wireType)
+			}
+			m.SourceUnixMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.SourceUnixMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 1191:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field KeepsAge", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.KeepsAge = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -790,9 +790,11 @@ type ObjectInfo struct {
 	// It came from another store, with its id and its date.
 	Imported bool `protobuf:"varint,70,opt,name=imported,proto3" json:"imported,omitempty"`
 	// The protocol.Code that the object asks for; redundancy is 0 then.
-	Code          uint32 `protobuf:"varint,100,opt,name=code,proto3" json:"code,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Code uint32 `protobuf:"varint,100,opt,name=code,proto3" json:"code,omitempty"`
+	// Only in the response to a lookup in a bucket with lifecycle rules: the metaserver's clock, less the age that rules count.
+	AgesFromUnixMs int64 `protobuf:"varint,1190,opt,name=ages_from_unix_ms,json=agesFromUnixMs,proto3" json:"ages_from_unix_ms,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ObjectInfo) Reset() {
@@ -982,6 +984,13 @@ func (x *ObjectInfo) GetImported() bool {
 func (x *ObjectInfo) GetCode() uint32 {
 	if x != nil {
 		return x.Code
+	}
+	return 0
+}
+
+func (x *ObjectInfo) GetAgesFromUnixMs() int64 {
+	if x != nil {
+		return x.AgesFromUnixMs
 	}
 	return 0
 }
@@ -2360,7 +2369,7 @@ const file_wire_object_proto_rawDesc = "" +
 	" \x01(\tR\tversionId\x12\x18\n" +
 	"\amarkers\x18\v \x01(\bR\amarkers\x12\"\n" +
 	"\x02at\x18P \x01(\v2\x12.ashlar.v1.VersionR\x02at\x12(\n" +
-	"\x0fknows_encrypted\x18\xca\x02 \x01(\bR\x0eknowsEncrypted\"\xae\x06\n" +
+	"\x0fknows_encrypted\x18\xca\x02 \x01(\bR\x0eknowsEncrypted\"\xda\x06\n" +
 	"\n" +
 	"ObjectInfo\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
@@ -2396,7 +2405,8 @@ const file_wire_object_proto_rawDesc = "" +
 	"\n" +
 	"acl_hidden\x18\xc9\x01 \x01(\bR\taclHidden\x12\x1a\n" +
 	"\bimported\x18F \x01(\bR\bimported\x12\x12\n" +
-	"\x04code\x18d \x01(\rR\x04code\"e\n" +
+	"\x04code\x18d \x01(\rR\x04code\x12*\n" +
+	"\x11ages_from_unix_ms\x18\xa6\t \x01(\x03R\x0eagesFromUnixMs\"e\n" +
 	"\x04Copy\x12\x14\n" +
 	"\x05block\x18\x01 \x01(\rR\x05block\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\rR\x04node\x12\x18\n" +

@@ -768,6 +768,13 @@ func (m *ObjectInfo) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.AgesFromUnixMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.AgesFromUnixMs))
+		i--
+		dAtA[i] = 0x4a
+		i--
+		dAtA[i] = 0xb0
+	}
 	if m.AclHidden {
 		i--
 		if m.AclHidden {
@@ -2604,6 +2611,9 @@ func (m *ObjectInfo) SizeVT() (n int) {
 	}
 	if m.AclHidden {
 		n += 3
+	}
+	if m.AgesFromUnixMs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.AgesFromUnixMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -5819,6 +5829,25 @@ func (m *ObjectInfo) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.AclHidden = bool(v != 0)
+		case 1190:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AgesFromUnixMs", wireType)
+			}
+			m.AgesFromUnixMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.AgesFromUnixMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -11,13 +11,13 @@ import (
 const Number = "0.9.0"
 
 // Previous returns the oldest release that servers can go back to if their folders have this feature level. Release 0.N
-// introduced level N, and no server can go back to a release before 0.5. Release 0.9 has no level of its own.
+// introduced level N, and no server can go back to a release before 0.5.
 func Previous(level uint32) string {
 	return fmt.Sprintf("0.%d", max(level, 5))
 }
 
 // FeatureLevel is state.FeatureLevel for blockservers, which must not import that package.
-const FeatureLevel = 8
+const FeatureLevel = 9
 
 var commit atomic.Pointer[string]
 

@@ -204,8 +204,10 @@ type Bucket struct {
 	RedundancyInherited bool `protobuf:"varint,471,opt,name=redundancy_inherited,json=redundancyInherited,proto3" json:"redundancy_inherited,omitempty"`
 	// From feature level 5 on: if set, the changes of access after this version have only added rights.
 	RightsKeptSince *pb.Version `protobuf:"bytes,680,opt,name=rights_kept_since,json=rightsKeptSince,proto3" json:"rights_kept_since,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// From feature level 9 on.
+	SourceClock   *SourceClock `protobuf:"bytes,1190,opt,name=source_clock,json=sourceClock,proto3" json:"source_clock,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Bucket) Reset() {
@@ -483,6 +485,13 @@ func (x *Bucket) GetRightsKeptSince() *pb.Version {
 	return nil
 }
 
+func (x *Bucket) GetSourceClock() *SourceClock {
+	if x != nil {
+		return x.SourceClock
+	}
+	return nil
+}
+
 // Returned is what a bucket knows about its deletion.
 type Returned struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -752,7 +761,7 @@ const file_record_bucket_proto_rawDesc = "" +
 	"\x10accept_zone_loss\x18e \x01(\bR\x0eacceptZoneLoss\x12\x18\n" +
 	"\aconvert\x18f \x01(\bR\aconvert\x12 \n" +
 	"\vcode_writes\x18\xd4\x02 \x01(\bR\n" +
-	"codeWrites\"\xca\f\n" +
+	"codeWrites\"\x8d\r\n" +
 	"\x06Bucket\x12\"\n" +
 	"\rtrash_keep_ms\x18\x01 \x01(\x04R\vtrashKeepMs\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x1e\n" +
@@ -798,7 +807,8 @@ const file_record_bucket_proto_rawDesc = "" +
 	"\breturned\x18\xdd\x01 \x01(\v2\x1a.ashlar.record.v1.ReturnedR\breturned\x12C\n" +
 	"\x0funfinished_fork\x18\xd6\x03 \x01(\v2\x19.ashlar.v1.UnfinishedForkR\x0eunfinishedFork\x122\n" +
 	"\x14redundancy_inherited\x18\xd7\x03 \x01(\bR\x13redundancyInherited\x12?\n" +
-	"\x11rights_kept_since\x18\xa8\x05 \x01(\v2\x12.ashlar.v1.VersionR\x0frightsKeptSince\"\x9d\x01\n" +
+	"\x11rights_kept_since\x18\xa8\x05 \x01(\v2\x12.ashlar.v1.VersionR\x0frightsKeptSince\x12A\n" +
+	"\fsource_clock\x18\xa6\t \x01(\v2\x1d.ashlar.record.v1.SourceClockR\vsourceClock\"\x9d\x01\n" +
 	"\bReturned\x122\n" +
 	"\atenures\x18\x01 \x03(\v2\x18.ashlar.record.v1.TenureR\atenures\x12/\n" +
 	"\x13lacks_notifications\x18\x02 \x01(\bR\x12lacksNotifications\x12,\n" +
@@ -845,7 +855,8 @@ var file_record_bucket_proto_goTypes = []any{
 	(*pb.SnapshotSchedule)(nil), // 12: ashlar.v1.SnapshotSchedule
 	(pb.Compression)(0),         // 13: ashlar.v1.Compression
 	(*pb.UnfinishedFork)(nil),   // 14: ashlar.v1.UnfinishedFork
-	(*pb.BucketSetting)(nil),    // 15: ashlar.v1.BucketSetting
+	(*SourceClock)(nil),         // 15: ashlar.record.v1.SourceClock
+	(*pb.BucketSetting)(nil),    // 16: ashlar.v1.BucketSetting
 }
 var file_record_bucket_proto_depIdxs = []int32{
 	6,  // 0: ashlar.record.v1.PutBucket.if_version:type_name -> ashlar.v1.Version
@@ -865,18 +876,19 @@ var file_record_bucket_proto_depIdxs = []int32{
 	2,  // 14: ashlar.record.v1.Bucket.returned:type_name -> ashlar.record.v1.Returned
 	14, // 15: ashlar.record.v1.Bucket.unfinished_fork:type_name -> ashlar.v1.UnfinishedFork
 	6,  // 16: ashlar.record.v1.Bucket.rights_kept_since:type_name -> ashlar.v1.Version
-	3,  // 17: ashlar.record.v1.Returned.tenures:type_name -> ashlar.record.v1.Tenure
-	6,  // 18: ashlar.record.v1.Tenure.begun:type_name -> ashlar.v1.Version
-	6,  // 19: ashlar.record.v1.Tenure.ended:type_name -> ashlar.v1.Version
-	3,  // 20: ashlar.record.v1.DeletedBucket.tenure:type_name -> ashlar.record.v1.Tenure
-	1,  // 21: ashlar.record.v1.DeletedBucket.row:type_name -> ashlar.record.v1.Bucket
-	15, // 22: ashlar.record.v1.DeletedBucket.settings:type_name -> ashlar.v1.BucketSetting
-	6,  // 23: ashlar.record.v1.Setting.version:type_name -> ashlar.v1.Version
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	15, // 17: ashlar.record.v1.Bucket.source_clock:type_name -> ashlar.record.v1.SourceClock
+	3,  // 18: ashlar.record.v1.Returned.tenures:type_name -> ashlar.record.v1.Tenure
+	6,  // 19: ashlar.record.v1.Tenure.begun:type_name -> ashlar.v1.Version
+	6,  // 20: ashlar.record.v1.Tenure.ended:type_name -> ashlar.v1.Version
+	3,  // 21: ashlar.record.v1.DeletedBucket.tenure:type_name -> ashlar.record.v1.Tenure
+	1,  // 22: ashlar.record.v1.DeletedBucket.row:type_name -> ashlar.record.v1.Bucket
+	16, // 23: ashlar.record.v1.DeletedBucket.settings:type_name -> ashlar.v1.BucketSetting
+	6,  // 24: ashlar.record.v1.Setting.version:type_name -> ashlar.v1.Version
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_record_bucket_proto_init() }

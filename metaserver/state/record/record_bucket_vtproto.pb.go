@@ -187,6 +187,18 @@ func (m *Bucket) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.SourceClock != nil {
+		size, err := m.SourceClock.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x4a
+		i--
+		dAtA[i] = 0xb2
+	}
 	if m.Compression != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Compression))
 		i--
@@ -1190,6 +1202,10 @@ func (m *Bucket) SizeVT() (n int) {
 	}
 	if m.Compression != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.Compression))
+	}
+	if m.SourceClock != nil {
+		l = m.SourceClock.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2641,6 +2657,42 @@ func (m *Bucket) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 1190:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SourceClock", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if m.SourceClock == nil {
+				m.SourceClock = &SourceClock{}
+			}
+			if err := m.SourceClock.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -264,6 +264,59 @@ func (x *LifecycleStart) GetCursor() *pb.LifecycleCursor {
 	return nil
 }
 
+// SourceClock has a time that the source of a bucket's imports has reached, and the cluster's count of time at that report.
+type SourceClock struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	UnixMs        int64                  `protobuf:"varint,1,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
+	ElapsedMs     uint64                 `protobuf:"varint,2,opt,name=elapsed_ms,json=elapsedMs,proto3" json:"elapsed_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SourceClock) Reset() {
+	*x = SourceClock{}
+	mi := &file_record_lifecycle_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SourceClock) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SourceClock) ProtoMessage() {}
+
+func (x *SourceClock) ProtoReflect() protoreflect.Message {
+	mi := &file_record_lifecycle_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SourceClock.ProtoReflect.Descriptor instead.
+func (*SourceClock) Descriptor() ([]byte, []int) {
+	return file_record_lifecycle_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *SourceClock) GetUnixMs() int64 {
+	if x != nil {
+		return x.UnixMs
+	}
+	return 0
+}
+
+func (x *SourceClock) GetElapsedMs() uint64 {
+	if x != nil {
+		return x.ElapsedMs
+	}
+	return 0
+}
+
 var File_record_lifecycle_proto protoreflect.FileDescriptor
 
 const file_record_lifecycle_proto_rawDesc = "" +
@@ -286,7 +339,11 @@ const file_record_lifecycle_proto_rawDesc = "" +
 	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\x12\x1d\n" +
 	"\n" +
 	"elapsed_ms\x18\x03 \x01(\x04R\telapsedMs\x122\n" +
-	"\x06cursor\x18\x04 \x01(\v2\x1a.ashlar.v1.LifecycleCursorR\x06cursorB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
+	"\x06cursor\x18\x04 \x01(\v2\x1a.ashlar.v1.LifecycleCursorR\x06cursor\"E\n" +
+	"\vSourceClock\x12\x17\n" +
+	"\aunix_ms\x18\x01 \x01(\x03R\x06unixMs\x12\x1d\n" +
+	"\n" +
+	"elapsed_ms\x18\x02 \x01(\x04R\telapsedMsB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
 
 var (
 	file_record_lifecycle_proto_rawDescOnce sync.Once
@@ -300,23 +357,24 @@ func file_record_lifecycle_proto_rawDescGZIP() []byte {
 	return file_record_lifecycle_proto_rawDescData
 }
 
-var file_record_lifecycle_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_record_lifecycle_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_record_lifecycle_proto_goTypes = []any{
 	(*Expire)(nil),             // 0: ashlar.record.v1.Expire
 	(*ExpireItem)(nil),         // 1: ashlar.record.v1.ExpireItem
 	(*ExpireResult)(nil),       // 2: ashlar.record.v1.ExpireResult
 	(*LifecycleStart)(nil),     // 3: ashlar.record.v1.LifecycleStart
-	(*pb.LifecycleCursor)(nil), // 4: ashlar.v1.LifecycleCursor
-	(*pb.Version)(nil),         // 5: ashlar.v1.Version
-	(pb.ExpiryAction)(0),       // 6: ashlar.v1.ExpiryAction
+	(*SourceClock)(nil),        // 4: ashlar.record.v1.SourceClock
+	(*pb.LifecycleCursor)(nil), // 5: ashlar.v1.LifecycleCursor
+	(*pb.Version)(nil),         // 6: ashlar.v1.Version
+	(pb.ExpiryAction)(0),       // 7: ashlar.v1.ExpiryAction
 }
 var file_record_lifecycle_proto_depIdxs = []int32{
 	1, // 0: ashlar.record.v1.Expire.items:type_name -> ashlar.record.v1.ExpireItem
-	4, // 1: ashlar.record.v1.Expire.cursor:type_name -> ashlar.v1.LifecycleCursor
-	5, // 2: ashlar.record.v1.ExpireItem.first:type_name -> ashlar.v1.Version
-	6, // 3: ashlar.record.v1.ExpireResult.actions:type_name -> ashlar.v1.ExpiryAction
-	5, // 4: ashlar.record.v1.LifecycleStart.version:type_name -> ashlar.v1.Version
-	4, // 5: ashlar.record.v1.LifecycleStart.cursor:type_name -> ashlar.v1.LifecycleCursor
+	5, // 1: ashlar.record.v1.Expire.cursor:type_name -> ashlar.v1.LifecycleCursor
+	6, // 2: ashlar.record.v1.ExpireItem.first:type_name -> ashlar.v1.Version
+	7, // 3: ashlar.record.v1.ExpireResult.actions:type_name -> ashlar.v1.ExpiryAction
+	6, // 4: ashlar.record.v1.LifecycleStart.version:type_name -> ashlar.v1.Version
+	5, // 5: ashlar.record.v1.LifecycleStart.cursor:type_name -> ashlar.v1.LifecycleCursor
 	6, // [6:6] is the sub-list for method output_type
 	6, // [6:6] is the sub-list for method input_type
 	6, // [6:6] is the sub-list for extension type_name
@@ -335,7 +393,7 @@ func file_record_lifecycle_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_record_lifecycle_proto_rawDesc), len(file_record_lifecycle_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -431,7 +431,9 @@ func (x *Object) GetDatedUnixMs() int64 {
 type Imported struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The version id; empty for a null version.
-	Id            string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// From feature level 9 on: the age that it had at the import, if lifecycle rules count that (state/lifecycle_age.go).
+	AgeMs         uint64 `protobuf:"varint,1190,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -473,13 +475,23 @@ func (x *Imported) GetId() string {
 	return ""
 }
 
+func (x *Imported) GetAgeMs() uint64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
 // Replacement says when an object version or a delete marker became noncurrent.
 type Replacement struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Version *pb.Version            `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
 	// The proposer's clock, and the cluster's count of time.
-	UnixMs        int64  `protobuf:"varint,2,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
-	ElapsedMs     uint64 `protobuf:"varint,3,opt,name=elapsed_ms,json=elapsedMs,proto3" json:"elapsed_ms,omitempty"`
+	UnixMs    int64  `protobuf:"varint,2,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
+	ElapsedMs uint64 `protobuf:"varint,3,opt,name=elapsed_ms,json=elapsedMs,proto3" json:"elapsed_ms,omitempty"`
+	// From feature level 9 on: the date and Imported.age_ms of the imported version that replaced it, if that has an age.
+	SourceUnixMs  int64  `protobuf:"varint,1190,opt,name=source_unix_ms,json=sourceUnixMs,proto3" json:"source_unix_ms,omitempty"`
+	AgeMs         uint64 `protobuf:"varint,1191,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -531,6 +543,20 @@ func (x *Replacement) GetUnixMs() int64 {
 func (x *Replacement) GetElapsedMs() uint64 {
 	if x != nil {
 		return x.ElapsedMs
+	}
+	return 0
+}
+
+func (x *Replacement) GetSourceUnixMs() int64 {
+	if x != nil {
+		return x.SourceUnixMs
+	}
+	return 0
+}
+
+func (x *Replacement) GetAgeMs() uint64 {
+	if x != nil {
+		return x.AgeMs
 	}
 	return 0
 }
@@ -845,14 +871,17 @@ const file_record_object_proto_rawDesc = "" +
 	"\x04born\x18P \x01(\v2\x12.ashlar.v1.VersionR\x04born\x12*\n" +
 	"\x04lock\x182 \x01(\v2\x16.ashlar.record.v1.LockR\x04lock\x126\n" +
 	"\bimported\x18F \x01(\v2\x1a.ashlar.record.v1.ImportedR\bimported\x12#\n" +
-	"\rdated_unix_ms\x18\xcc\b \x01(\x03R\vdatedUnixMs\"\x1a\n" +
+	"\rdated_unix_ms\x18\xcc\b \x01(\x03R\vdatedUnixMs\"2\n" +
 	"\bImported\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"s\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
+	"\x06age_ms\x18\xa6\t \x01(\x04R\x05ageMs\"\xb2\x01\n" +
 	"\vReplacement\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x17\n" +
 	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\x12\x1d\n" +
 	"\n" +
-	"elapsed_ms\x18\x03 \x01(\x04R\telapsedMs\"\xbe\x01\n" +
+	"elapsed_ms\x18\x03 \x01(\x04R\telapsedMs\x12%\n" +
+	"\x0esource_unix_ms\x18\xa6\t \x01(\x03R\fsourceUnixMs\x12\x16\n" +
+	"\x06age_ms\x18\xa7\t \x01(\x04R\x05ageMs\"\xbe\x01\n" +
 	"\x03Job\x12)\n" +
 	"\x06blocks\x18\x01 \x01(\v2\x11.ashlar.v1.BlocksR\x06blocks\x12\x16\n" +
 	"\x06upload\x18\x02 \x01(\fR\x06upload\x12\x1f\n" +

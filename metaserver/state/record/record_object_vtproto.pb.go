@@ -562,6 +562,13 @@ func (m *Imported) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.AgeMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.AgeMs))
+		i--
+		dAtA[i] = 0x4a
+		i--
+		dAtA[i] = 0xb0
+	}
 	if len(m.Id) > 0 {
 		i -= len(m.Id)
 		copy(dAtA[i:], m.Id)
@@ -601,6 +608,20 @@ func (m *Replacement) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.AgeMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.AgeMs))
+		i--
+		dAtA[i] = 0x4a
+		i--
+		dAtA[i] = 0xb8
+	}
+	if m.SourceUnixMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.SourceUnixMs))
+		i--
+		dAtA[i] = 0x4a
+		i--
+		dAtA[i] = 0xb0
 	}
 	if m.ElapsedMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ElapsedMs))
@@ -1122,6 +1143,9 @@ func (m *Imported) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.AgeMs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.AgeMs))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1147,6 +1171,12 @@ func (m *Replacement) SizeVT() (n int) {
 	}
 	if m.ElapsedMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.ElapsedMs))
+	}
+	if m.SourceUnixMs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.SourceUnixMs))
+	}
+	if m.AgeMs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.AgeMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2471,6 +2501,25 @@ func (m *Imported) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Id = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 1190:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AgeMs", wireType)
+			}
+			m.AgeMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.AgeMs |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -2600,6 +2649,44 @@ func (m *Replacement) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.ElapsedMs |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 1190:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SourceUnixMs", wireType)
+			}
+			m.SourceUnixMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.SourceUnixMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 1191:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AgeMs", wireType)
+			}
+			m.AgeMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.AgeMs |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
