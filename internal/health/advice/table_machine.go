@@ -95,12 +95,17 @@ var (
 	LeaderUnreachable = define(Kind{
 		code: "leader-unreachable", severity: warning, topic: topicServer, page: "recover/machine.md",
 		cause:  "The leader does not answer this machine, so the cluster could not be checked.",
-		remedy: "Check the firewalls and the MTU on the way to the address that the finding names.",
+		remedy: "Follow the finding, which says whether connections, small packets and large packets pass.",
 	})
 	LinkBlocked = define(Kind{
 		code: "link-blocked", severity: warning, topic: topicServer, page: "recover/machine.md",
 		cause:  "A machine is up, but connections to the cluster's ports get no response, or lose large packets.",
 		remedy: "Open those ports in the firewalls, in both directions. Give all machines and switch ports the same MTU.",
+	})
+	LatencyTooHigh = define(Kind{
+		code: "latency-too-high", severity: warning, topic: topicServer,
+		cause:  "A round trip to another machine takes a second or more, which is too long for Raft's heartbeats and the leader's pings.",
+		remedy: "Give the machines a shorter route, or relieve a saturated link.",
 	})
 	NameUnresolved = define(Kind{
 		code: "name-unresolved", severity: warning, topic: topicServer, page: "recover/machine.md",
