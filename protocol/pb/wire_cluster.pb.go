@@ -1954,7 +1954,9 @@ type MemberListAnswer struct {
 	// The latest repairs of the responding metaserver's files, the oldest first. Only operators and servers get them.
 	Repairs []*MetadataRepair `protobuf:"bytes,950,rep,name=repairs,proto3" json:"repairs,omitempty"`
 	// Those of the responding metaserver. Absent if it runs a release before 0.7.
-	AccessFlags   *AccessFlags `protobuf:"bytes,1000,opt,name=access_flags,json=accessFlags,proto3" json:"access_flags,omitempty"`
+	AccessFlags *AccessFlags `protobuf:"bytes,1000,opt,name=access_flags,json=accessFlags,proto3" json:"access_flags,omitempty"`
+	// As in BlockserverStatus, for the responding metaserver.
+	IsStopping    bool `protobuf:"varint,1260,opt,name=is_stopping,json=isStopping,proto3" json:"is_stopping,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2036,6 +2038,13 @@ func (x *MemberListAnswer) GetAccessFlags() *AccessFlags {
 		return x.AccessFlags
 	}
 	return nil
+}
+
+func (x *MemberListAnswer) GetIsStopping() bool {
+	if x != nil {
+		return x.IsStopping
+	}
+	return false
 }
 
 // MetadataRepair is damage in a metaserver's files that it has overcome by itself.
@@ -3681,7 +3690,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x11MemberListRequest\x12&\n" +
 	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x12\x1e\n" +
 	"\n" +
-	"with_disks\x18\xea\b \x01(\bR\twithDisks\"\xb3\x02\n" +
+	"with_disks\x18\xea\b \x01(\bR\twithDisks\"\xd5\x02\n" +
 	"\x10MemberListAnswer\x12/\n" +
 	"\amembers\x18\x01 \x03(\v2\x15.ashlar.v1.MetaMemberR\amembers\x12\x1f\n" +
 	"\vanswered_by\x18\x02 \x01(\tR\n" +
@@ -3691,7 +3700,9 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\arelease\x18\xe7\x04 \x01(\tR\arelease\x12(\n" +
 	"\x0fsupported_level\x18\x84\a \x01(\rR\x0esupportedLevel\x124\n" +
 	"\arepairs\x18\xb6\a \x03(\v2\x19.ashlar.v1.MetadataRepairR\arepairs\x12:\n" +
-	"\faccess_flags\x18\xe8\a \x01(\v2\x16.ashlar.v1.AccessFlagsR\vaccessFlags\"v\n" +
+	"\faccess_flags\x18\xe8\a \x01(\v2\x16.ashlar.v1.AccessFlagsR\vaccessFlags\x12 \n" +
+	"\vis_stopping\x18\xec\t \x01(\bR\n" +
+	"isStopping\"v\n" +
 	"\x0eMetadataRepair\x12\x17\n" +
 	"\aunix_ms\x18\x01 \x01(\x03R\x06unixMs\x12\x16\n" +
 	"\x06folder\x18\x02 \x01(\tR\x06folder\x12\x16\n" +

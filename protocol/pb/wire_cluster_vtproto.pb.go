@@ -1673,6 +1673,18 @@ func (m *MemberListAnswer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.IsStopping {
+		i--
+		if m.IsStopping {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x4e
+		i--
+		dAtA[i] = 0xe0
+	}
 	if m.AccessFlags != nil {
 		size, err := m.AccessFlags.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -3685,6 +3697,9 @@ func (m *MemberListAnswer) SizeVT() (n int) {
 	if m.AccessFlags != nil {
 		l = m.AccessFlags.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.IsStopping {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -8737,6 +8752,26 @@ func (m *MemberListAnswer) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 1260:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field IsStopping", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.IsStopping = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
