@@ -147,7 +147,9 @@ type GatewaysRequest struct {
 	// With a report: the gateway's links to blockservers that do not work, by address.
 	BadLinks []*Link `protobuf:"bytes,1110,rep,name=bad_links,json=badLinks,proto3" json:"bad_links,omitempty"`
 	// With a report: the gateway runs by itself, and is to be missed if it vanishes.
-	IsSeparate    bool `protobuf:"varint,1111,opt,name=is_separate,json=isSeparate,proto3" json:"is_separate,omitempty"`
+	IsSeparate bool `protobuf:"varint,1111,opt,name=is_separate,json=isSeparate,proto3" json:"is_separate,omitempty"`
+	// With a report, if the last response has asked for them: the gateway's metrics (package gatewaymetrics).
+	Metrics       []byte `protobuf:"bytes,1185,opt,name=metrics,proto3" json:"metrics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -203,14 +205,23 @@ func (x *GatewaysRequest) GetIsSeparate() bool {
 	return false
 }
 
+func (x *GatewaysRequest) GetMetrics() []byte {
+	if x != nil {
+		return x.Metrics
+	}
+	return nil
+}
+
 type GatewaysAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Those that have reported lately. Gateways of earlier releases never do.
 	Gateways []*Gateway `protobuf:"bytes,1,rep,name=gateways,proto3" json:"gateways,omitempty"`
 	// To a separate gateway: the cluster has no record of it, so it is to write one.
 	WantsRecord bool `protobuf:"varint,1110,opt,name=wants_record,json=wantsRecord,proto3" json:"wants_record,omitempty"`
-	// To a separate gateway: it has taken the place of the gateway with this id, whose record it is to delete.
-	Replaces      string `protobuf:"bytes,1111,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	// To a separate gateway: the gateway with this id was replaced or is gone, so it is to delete that record.
+	Replaces string `protobuf:"bytes,1111,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	// To a separate gateway: Prometheus scrapes the leader, so the next report is to have the gateway's metrics.
+	WantsMetrics  bool `protobuf:"varint,1185,opt,name=wants_metrics,json=wantsMetrics,proto3" json:"wants_metrics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -266,6 +277,13 @@ func (x *GatewaysAnswer) GetReplaces() string {
 	return ""
 }
 
+func (x *GatewaysAnswer) GetWantsMetrics() bool {
+	if x != nil {
+		return x.WantsMetrics
+	}
+	return false
+}
+
 var File_wire_gateway_proto protoreflect.FileDescriptor
 
 const file_wire_gateway_proto_rawDesc = "" +
@@ -282,16 +300,18 @@ const file_wire_gateway_proto_rawDesc = "" +
 	"\rallows_public\x18\x06 \x01(\bR\fallowsPublic\x12$\n" +
 	"\x0ehas_public_url\x18\a \x01(\bR\fhasPublicUrl\x12(\n" +
 	"\x10has_cors_origins\x18\b \x01(\bR\x0ehasCorsOrigins\x120\n" +
-	"\x14console_listener_url\x18\t \x01(\tR\x12consoleListenerUrl\"\x8e\x01\n" +
+	"\x14console_listener_url\x18\t \x01(\tR\x12consoleListenerUrl\"\xa9\x01\n" +
 	"\x0fGatewaysRequest\x12*\n" +
 	"\x06report\x18\x01 \x01(\v2\x12.ashlar.v1.GatewayR\x06report\x12-\n" +
 	"\tbad_links\x18\xd6\b \x03(\v2\x0f.ashlar.v1.LinkR\bbadLinks\x12 \n" +
 	"\vis_separate\x18\xd7\b \x01(\bR\n" +
-	"isSeparate\"\x81\x01\n" +
+	"isSeparate\x12\x19\n" +
+	"\ametrics\x18\xa1\t \x01(\fR\ametrics\"\xa7\x01\n" +
 	"\x0eGatewaysAnswer\x12.\n" +
 	"\bgateways\x18\x01 \x03(\v2\x12.ashlar.v1.GatewayR\bgateways\x12\"\n" +
 	"\fwants_record\x18\xd6\b \x01(\bR\vwantsRecord\x12\x1b\n" +
-	"\breplaces\x18\xd7\b \x01(\tR\breplacesB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
+	"\breplaces\x18\xd7\b \x01(\tR\breplaces\x12$\n" +
+	"\rwants_metrics\x18\xa1\t \x01(\bR\fwantsMetricsB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
 
 var (
 	file_wire_gateway_proto_rawDescOnce sync.Once

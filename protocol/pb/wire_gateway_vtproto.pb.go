@@ -155,6 +155,15 @@ func (m *GatewaysRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.Metrics) > 0 {
+		i -= len(m.Metrics)
+		copy(dAtA[i:], m.Metrics)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Metrics)))
+		i--
+		dAtA[i] = 0x4a
+		i--
+		dAtA[i] = 0x8a
+	}
 	if m.IsSeparate {
 		i--
 		if m.IsSeparate {
@@ -223,6 +232,18 @@ func (m *GatewaysAnswer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.WantsMetrics {
+		i--
+		if m.WantsMetrics {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x4a
+		i--
+		dAtA[i] = 0x88
 	}
 	if len(m.Replaces) > 0 {
 		i -= len(m.Replaces)
@@ -324,6 +345,10 @@ func (m *GatewaysRequest) SizeVT() (n int) {
 	if m.IsSeparate {
 		n += 3
 	}
+	l = len(m.Metrics)
+	if l > 0 {
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -346,6 +371,9 @@ func (m *GatewaysAnswer) SizeVT() (n int) {
 	l = len(m.Replaces)
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.WantsMetrics {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -773,6 +801,40 @@ func (m *GatewaysRequest) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.IsSeparate = bool(v != 0)
+		case 1185:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Metrics", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Metrics = append(m.Metrics[:0], dAtA[iNdEx:postIndex]...)
+			if m.Metrics == nil {
+				m.Metrics = []byte{}
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -910,6 +972,26 @@ func (m *GatewaysAnswer) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Replaces = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 1185:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field WantsMetrics", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.WantsMetrics = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

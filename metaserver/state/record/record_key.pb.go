@@ -38,8 +38,10 @@ type PutKey struct {
 	Owner  string `protobuf:"bytes,40,opt,name=owner,proto3" json:"owner,omitempty"`
 	Policy string `protobuf:"bytes,41,opt,name=policy,proto3" json:"policy,omitempty"`
 	// From feature level 4 on, as in KeyInfo. The user must belong to the owner.
-	UserId        string `protobuf:"bytes,42,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
-	SelfMade      bool   `protobuf:"varint,43,opt,name=self_made,json=selfMade,proto3" json:"self_made,omitempty"`
+	UserId   string `protobuf:"bytes,42,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
+	SelfMade bool   `protobuf:"varint,43,opt,name=self_made,json=selfMade,proto3" json:"self_made,omitempty"`
+	// From feature level 9 on, as in Key.
+	OfGateway     bool `protobuf:"varint,1185,opt,name=of_gateway,json=ofGateway,proto3" json:"of_gateway,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -133,6 +135,13 @@ func (x *PutKey) GetUserId() string {
 func (x *PutKey) GetSelfMade() bool {
 	if x != nil {
 		return x.SelfMade
+	}
+	return false
+}
+
+func (x *PutKey) GetOfGateway() bool {
+	if x != nil {
+		return x.OfGateway
 	}
 	return false
 }
@@ -690,8 +699,10 @@ func (x *RotateKey) GetIfVersion() *pb.Version {
 }
 
 type RemoveKey struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// From feature level 9 on: it is the key of a gateway that is gone, and is not revoked. The gateway may get it back.
+	MayReturn     bool `protobuf:"varint,1185,opt,name=may_return,json=mayReturn,proto3" json:"may_return,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -731,6 +742,13 @@ func (x *RemoveKey) GetId() string {
 		return x.Id
 	}
 	return ""
+}
+
+func (x *RemoveKey) GetMayReturn() bool {
+	if x != nil {
+		return x.MayReturn
+	}
+	return false
 }
 
 // NoteKeyUses records when keys were used, for people.
@@ -861,8 +879,10 @@ type Key struct {
 	// From feature level 5 on: an import has given it its secret.
 	Imported bool `protobuf:"varint,630,opt,name=imported,proto3" json:"imported,omitempty"`
 	// From feature level 6 on: who may know the secret, and the old secret.
-	Makers        *KeyMakers `protobuf:"bytes,930,opt,name=makers,proto3" json:"makers,omitempty"`
-	OldMakers     *KeyMakers `protobuf:"bytes,931,opt,name=old_makers,json=oldMakers,proto3" json:"old_makers,omitempty"`
+	Makers    *KeyMakers `protobuf:"bytes,930,opt,name=makers,proto3" json:"makers,omitempty"`
+	OldMakers *KeyMakers `protobuf:"bytes,931,opt,name=old_makers,json=oldMakers,proto3" json:"old_makers,omitempty"`
+	// From feature level 9 on: it was made for a gateway that has joined with a token.
+	OfGateway     bool `protobuf:"varint,1185,opt,name=of_gateway,json=ofGateway,proto3" json:"of_gateway,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1051,6 +1071,13 @@ func (x *Key) GetOldMakers() *KeyMakers {
 	return nil
 }
 
+func (x *Key) GetOfGateway() bool {
+	if x != nil {
+		return x.OfGateway
+	}
+	return false
+}
+
 // KeyMakers names the user who has given a key its secret, and the makers of the key with which that was done.
 type KeyMakers struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1110,7 +1137,7 @@ var File_record_key_proto protoreflect.FileDescriptor
 const file_record_key_proto_rawDesc = "" +
 	"\n" +
 	"\x10record_key.proto\x12\x10ashlar.record.v1\x1a\n" +
-	"wire.proto\x1a\x0ewire_key.proto\x1a\x16wire_replication.proto\"\xeb\x01\n" +
+	"wire.proto\x1a\x0ewire_key.proto\x1a\x16wire_replication.proto\"\x8b\x02\n" +
 	"\x06PutKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12(\n" +
@@ -1120,7 +1147,9 @@ const file_record_key_proto_rawDesc = "" +
 	"\x05owner\x18( \x01(\tR\x05owner\x12\x16\n" +
 	"\x06policy\x18) \x01(\tR\x06policy\x12\x17\n" +
 	"\auser_id\x18* \x01(\tR\x06userId\x12\x1b\n" +
-	"\tself_made\x18+ \x01(\bR\bselfMade\"\xf0\x02\n" +
+	"\tself_made\x18+ \x01(\bR\bselfMade\x12\x1e\n" +
+	"\n" +
+	"of_gateway\x18\xa1\t \x01(\bR\tofGateway\"\xf0\x02\n" +
 	"\tImportKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12(\n" +
@@ -1168,15 +1197,17 @@ const file_record_key_proto_rawDesc = "" +
 	"\x06sealed\x18\x02 \x01(\fR\x06sealed\x12\x1e\n" +
 	"\vkeep_old_ms\x18\x03 \x01(\x04R\tkeepOldMs\x121\n" +
 	"\n" +
-	"if_version\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\"\x1b\n" +
+	"if_version\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\";\n" +
 	"\tRemoveKey\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\";\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
+	"\n" +
+	"may_return\x18\xa1\t \x01(\bR\tmayReturn\";\n" +
 	"\vNoteKeyUses\x12,\n" +
 	"\x04uses\x18\x01 \x03(\v2\x18.ashlar.record.v1.KeyUseR\x04uses\":\n" +
 	"\x06KeyUse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12 \n" +
 	"\fused_unix_ms\x18\x02 \x01(\x03R\n" +
-	"usedUnixMs\"\xb8\x06\n" +
+	"usedUnixMs\"\xd8\x06\n" +
 	"\x03Key\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12(\n" +
 	"\x06grants\x18\x02 \x03(\v2\x10.ashlar.v1.GrantR\x06grants\x12\x16\n" +
@@ -1203,7 +1234,9 @@ const file_record_key_proto_rawDesc = "" +
 	"\bimported\x18\xf6\x04 \x01(\bR\bimported\x124\n" +
 	"\x06makers\x18\xa2\a \x01(\v2\x1b.ashlar.record.v1.KeyMakersR\x06makers\x12;\n" +
 	"\n" +
-	"old_makers\x18\xa3\a \x01(\v2\x1b.ashlar.record.v1.KeyMakersR\toldMakers\"B\n" +
+	"old_makers\x18\xa3\a \x01(\v2\x1b.ashlar.record.v1.KeyMakersR\toldMakers\x12\x1e\n" +
+	"\n" +
+	"of_gateway\x18\xa1\t \x01(\bR\tofGateway\"B\n" +
 	"\tKeyMakers\x12\x19\n" +
 	"\buser_ids\x18\x01 \x03(\tR\auserIds\x12\x1a\n" +
 	"\bcomplete\x18\x02 \x01(\bR\bcompleteB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"

@@ -50,6 +50,18 @@ func (m *PutKey) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.OfGateway {
+		i--
+		if m.OfGateway {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x4a
+		i--
+		dAtA[i] = 0x88
+	}
 	if m.SelfMade {
 		i--
 		if m.SelfMade {
@@ -784,6 +796,18 @@ func (m *RemoveKey) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.MayReturn {
+		i--
+		if m.MayReturn {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x4a
+		i--
+		dAtA[i] = 0x88
+	}
 	if len(m.Id) > 0 {
 		i -= len(m.Id)
 		copy(dAtA[i:], m.Id)
@@ -913,6 +937,18 @@ func (m *Key) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.OfGateway {
+		i--
+		if m.OfGateway {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x4a
+		i--
+		dAtA[i] = 0x88
 	}
 	if m.OldMakers != nil {
 		size, err := m.OldMakers.MarshalToSizedBufferVT(dAtA[:i])
@@ -1259,6 +1295,9 @@ func (m *PutKey) SizeVT() (n int) {
 	if m.SelfMade {
 		n += 3
 	}
+	if m.OfGateway {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1512,6 +1551,9 @@ func (m *RemoveKey) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.MayReturn {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1658,6 +1700,9 @@ func (m *Key) SizeVT() (n int) {
 	if m.OldMakers != nil {
 		l = m.OldMakers.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.OfGateway {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1986,6 +2031,26 @@ func (m *PutKey) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.SelfMade = bool(v != 0)
+		case 1185:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OfGateway", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.OfGateway = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -3539,6 +3604,26 @@ func (m *RemoveKey) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Id = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 1185:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MayReturn", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.MayReturn = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -4413,6 +4498,26 @@ func (m *Key) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 1185:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OfGateway", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.OfGateway = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
