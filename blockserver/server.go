@@ -19,6 +19,7 @@ import (
 	"github.com/ashlar/ashlar/internal/disk/device"
 	"github.com/ashlar/ashlar/internal/disk/durablefile"
 	"github.com/ashlar/ashlar/internal/disk/hung"
+	"github.com/ashlar/ashlar/internal/network/prober"
 	"github.com/ashlar/ashlar/internal/network/relay"
 	"github.com/ashlar/ashlar/internal/pacing/yield"
 	"github.com/ashlar/ashlar/protocol"
@@ -98,6 +99,7 @@ type Server struct {
 	recoveryKeys chan []byte
 
 	relays *relay.Paths
+	links  *prober.Reporter
 	// life is canceled when Close stops waiting for running operations.
 	life context.Context
 	end  context.CancelFunc
@@ -179,6 +181,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		Cluster: s.store.Cluster(), Generation: s.ownGeneration, MaxAnswer: protocol.MaxStoredSize, Trust: cfg.trust, Servers: trust.Block | trust.Meta,
 		Relays: s.relays,
 	})
+	s.links = prober.NewReporter(s.life, s.relays, s.peers.Probe)
 	// Use one worker per disk for the leader's orders, but few enough that a quarter of the memory is left for clients
 	// even if each worker holds a block of the largest size.
 	workers := min(len(cfg.Data), int(cfg.MaxMemory*3/4/protocol.MaxBlockSize))

@@ -48,7 +48,8 @@ func (s *Server) Status() *pb.BlockserverStatus {
 		Zone: s.cfg.Zone, HighestSeen: pbversion.To(s.highestSeen()), SealsClaims: s.sealsClaims(), FirstLock: s.firstLock(),
 		MakesPieces: true, ParityFormat: parity.RawFormat, Release: release.Name(), SupportedLevel: release.FeatureLevel,
 		FreeSlots:   uint32(max(0, s.memory.bytes.Limit()-s.memory.bytes.Used()) / protocol.DefaultBlockSize),
-		MemoryBytes: uint64(s.memory.bytes.Limit()), AcceptsPlain: s.cfg.trust != nil && s.cfg.Insecure, BadLinks: s.relays.BadLinks(),
+		MemoryBytes: uint64(s.memory.bytes.Limit()), AcceptsPlain: s.cfg.trust != nil && s.cfg.Insecure,
+		BadLinks: s.links.BadLinks(s.metaservers()),
 	}
 	if !cluster.IsZero() {
 		response.Cluster = cluster[:]

@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/client/internal/meta"
 	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/internal/logging/loglimit"
+	"github.com/ashlar/ashlar/internal/network/prober"
 	"github.com/ashlar/ashlar/internal/network/relay"
 	"github.com/ashlar/ashlar/internal/text/confignames"
 	"github.com/ashlar/ashlar/protocol"
@@ -129,8 +130,7 @@ type Client struct {
 	buffers *blocks.Buffers
 	cache   *blocks.Cache
 	stats   counters
-	// nodePaths has the paths of nodes.
-	nodePaths *relay.Paths
+	links   *prober.Reporter
 	// maxInline is the size of the largest object that the cluster stores in metadata.
 	maxInline int
 	// level is a feature level that the cluster has reached.
@@ -233,7 +233,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	c.probes = rpc.NewClient(wire)
 	wire.Relays = relay.NewPaths(c.findBlockRelays, cfg.Logger)
 	context.AfterFunc(c.life, wire.Relays.Close)
-	c.nodePaths = wire.Relays
+	c.links = prober.NewReporter(c.life, wire.Relays, transport.Probe)
 	c.nodes = rpc.NewClient(wire)
 	c.fleet = blocks.NewFleet(blocks.Config{
 		Doer: c.nodes, Meta: group, Codec: codec, Buffers: c.buffers, DiskBytes: cfg.MemoryBudget, CapacityChanged: c.resizeBudgets,

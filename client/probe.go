@@ -37,6 +37,6 @@ func (c *Client) ProbeNode(ctx context.Context, address string) (time.Time, erro
 	return now, nil
 }
 
-// BadLinks returns this client's links to blockservers that are slow or broken, for the report of a gateway. From the first
-// call on, the client probes each link on which a transfer has failed, until it works again.
-func (c *Client) BadLinks() []*pb.Link { return c.nodePaths.BadLinks() }
+// BadLinks returns this client's links to blockservers and metaservers that are slow or broken, for the report of a gateway.
+// From the first call on, the client probes all metaservers, and each link on which a transfer has failed until it works again.
+func (c *Client) BadLinks() []*pb.Link { return c.links.BadLinks(c.Metaservers()) }

@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/ashlar/ashlar/internal/network/relay"
+	"github.com/ashlar/ashlar/internal/network/prober"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -68,8 +68,8 @@ func (a *API) listGateways(ctx context.Context, q *pb.GatewaysRequest) (*pb.Gate
 	case report.SizeVT() > maxGatewayReport:
 		return nil, protocol.Errorf(protocol.TooLarge, "the report of a gateway must have at most %d bytes, not %d; shorten --website-exclude",
 			maxGatewayReport, report.SizeVT())
-	case q.SizeVT() > maxGatewayReport+relay.MaxBadLinks*maxLinkSize:
-		return nil, protocol.Errorf(protocol.TooLarge, "a gateway may report at most %d links of %d bytes", relay.MaxBadLinks, maxLinkSize)
+	case q.SizeVT() > maxGatewayReport+prober.MaxLinks*maxLinkSize:
+		return nil, protocol.Errorf(protocol.TooLarge, "a gateway may report at most %d links of %d bytes", prober.MaxLinks, maxLinkSize)
 	}
 	group := a.cfg.Group()
 	// Only the leader keeps the gateway list. A linearizable read makes followers redirect the request to the leader.

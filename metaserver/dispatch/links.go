@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/network/mtuprobe"
-	"github.com/ashlar/ashlar/internal/network/relay"
+	"github.com/ashlar/ashlar/internal/network/prober"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -38,7 +38,7 @@ func (s *sight) resolveLinks(reported []*pb.Link, now time.Time) (resolved []*pb
 			settled[at.address] = n
 		}
 	}
-	for _, l := range reported[:min(len(reported), relay.MaxBadLinks)] {
+	for _, l := range reported[:min(len(reported), prober.MaxLinks)] {
 		if n, found := settled[l.GetAddress()]; found && l.GetState() != pb.Link_WORKS {
 			resolved = append(resolved, &pb.Link{
 				Node: uint32(n), Address: l.GetAddress(), State: l.GetState(), Reason: l.GetReason(), SinceUnixMs: l.GetSinceUnixMs(),

@@ -17,6 +17,11 @@ var (
 		cause:  "A blockserver or a gateway cannot exchange blocks with a blockserver that the leader reaches.",
 		remedy: "Check the firewalls, the MTU and DNS on the links that the finding names.",
 	})
+	MetaserverOutOfReach = define(Kind{
+		code: "metaserver-out-of-reach", severity: warning, topic: topicServer, page: "operate/monitor.md",
+		cause:  "A gateway or a blockserver cannot connect to a voter that responds to the leader. It depends on the other voters.",
+		remedy: "Check the firewalls, the MTU and DNS on the links that the finding names.",
+	})
 	TransfersSlow = define(Kind{
 		code: "transfers-slow", severity: note, topic: topicServer,
 		cause:  "A link between two servers works, but a probe of 10 KiB takes seconds.",

@@ -1,7 +1,6 @@
 // Package relay chooses the path to each server: direct, or through a metaserver that relays the bytes
 // (protocol/rpc/tunnel.go). Calls that fail or take long start a check in the background, so a dead server delays no call
-// more than it would without relays. If that check finds no working path, the link is followed until it works again, and
-// servers report it to the leader (follow.go).
+// more than it would without relays. If that check finds no working path, it tells the function of OnFailure.
 package relay
 
 import (
@@ -37,12 +36,12 @@ type Probe func(ctx context.Context, addr, via string, timeout time.Duration) er
 
 // Paths has the path to each server. Clients with the same certificate may share one.
 type Paths struct {
-	find     func(addr string) []string
-	log      *slog.Logger
-	life     context.Context
-	end      context.CancelFunc
-	checks   chan struct{}
-	followed followedLinks
+	find   func(addr string) []string
+	log    *slog.Logger
+	life   context.Context
+	end    context.CancelFunc
+	checks chan struct{}
+	failed atomic.Pointer[func(addr string, probe Probe)]
 
 	mu sync.Mutex
 	of map[string]*Destination
@@ -59,6 +58,9 @@ func NewPaths(find func(addr string) []string, log *slog.Logger) *Paths {
 
 // Close ends the checks. The paths stay as they are.
 func (r *Paths) Close() { r.end() }
+
+// OnFailure sets the function that is called when a check finds no working path to addr. It must not block.
+func (r *Paths) OnFailure(failed func(addr string, probe Probe)) { r.failed.Store(&failed) }
 
 // Destination is a server with the path to it. A nil destination is always called directly.
 type Destination struct {
@@ -150,8 +152,8 @@ func (d *Destination) startCheck(probe Probe, pause time.Duration) {
 			}
 			return err
 		}))
-		if !works.Load() {
-			d.follow(probe)
+		if failed := d.paths.failed.Load(); failed != nil && !works.Load() {
+			(*failed)(d.addr, probe)
 		}
 	}()
 }

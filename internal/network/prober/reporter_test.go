@@ -1,4 +1,4 @@
-package relay
+package prober
 
 import (
 	"context"
@@ -11,7 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/network/mtuprobe"
+	"github.com/ashlar/ashlar/internal/network/relay"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -32,8 +34,9 @@ func TestAFailedCallHasItsLinkFollowed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				paths := NewPaths(func(string) []string { return c.relays }, nil)
+				paths := relay.NewPaths(func(string) []string { return c.relays }, nil)
 				defer paths.Close()
+				reporter := NewReporter(t.Context(), paths, nil)
 				var isMended atomic.Bool
 				var probes atomic.Int32
 				send := func(_ context.Context, _, via string, timeout time.Duration) error {
@@ -44,10 +47,10 @@ func TestAFailedCallHasItsLinkFollowed(t *testing.T) {
 					time.Sleep(min(c.takes, timeout))
 					return c.err
 				}
-				paths.BadLinks()
+				reporter.BadLinks(nil)
 				_ = paths.DestinationOf("node:1").Watch(send, func() error { return errors.New("no response") })
 				time.Sleep(time.Minute)
-				got := append(paths.BadLinks(), nil)[0]
+				got := append(reporter.BadLinks(nil), nil)[0]
 				if got.GetState() != c.state || got.GetReason() != c.reason {
 					t.Errorf("the link is %v", got)
 				}
@@ -55,7 +58,7 @@ func TestAFailedCallHasItsLinkFollowed(t *testing.T) {
 				time.Sleep(time.Minute)
 				before := probes.Load()
 				time.Sleep(time.Hour)
-				if left := paths.BadLinks(); len(left) > 0 || probes.Load() != before {
+				if left := reporter.BadLinks(nil); len(left) > 0 || probes.Load() != before {
 					t.Errorf("after the fault: %v, and %d more probes", left, probes.Load()-before)
 				}
 			})
@@ -65,7 +68,8 @@ func TestAFailedCallHasItsLinkFollowed(t *testing.T) {
 
 func TestLinksAreFollowedWithinLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		paths := NewPaths(func(string) []string { return nil }, nil)
+		paths := relay.NewPaths(func(string) []string { return nil }, nil)
+		reporter := NewReporter(t.Context(), paths, nil)
 		var probes atomic.Int32
 		fail := func(addr string) {
 			_ = paths.DestinationOf(addr).Watch(func(context.Context, string, string, time.Duration) error {
@@ -75,18 +79,18 @@ func TestLinksAreFollowedWithinLimits(t *testing.T) {
 			synctest.Wait()
 		}
 		fail("unasked:1")
-		if paths.BadLinks() != nil || probes.Load() > 0 {
+		if reporter.BadLinks(nil) != nil || probes.Load() > 0 {
 			t.Error("a link is followed although nobody has asked for it")
 		}
-		for i := range 2 * MaxBadLinks {
+		for i := range 2 * MaxLinks {
 			fail(string(rune('A' + i)))
 		}
 		time.Sleep(time.Minute)
-		if got := len(paths.BadLinks()); got != MaxBadLinks {
+		if got := len(reporter.BadLinks(nil)); got != MaxLinks {
 			t.Errorf("%d links are followed", got)
 		}
-		time.Sleep(followFor)
-		if got := paths.BadLinks(); got != nil {
+		time.Sleep(suspectFor)
+		if got := reporter.BadLinks(nil); got != nil {
 			t.Errorf("links that nothing uses are still followed: %v", got)
 		}
 	})
@@ -94,13 +98,13 @@ func TestLinksAreFollowedWithinLimits(t *testing.T) {
 
 func TestARealProbeWithoutAResponseHasStalled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		got := NewPaths(nil, nil).DestinationOf("node:1").measure(func(ctx context.Context, _, _ string, timeout time.Duration) error {
-			ctx, cancel := context.WithTimeout(ctx, timeout)
+		got := measure(func() error {
+			ctx, cancel := context.WithTimeout(t.Context(), mtuprobe.Patience)
 			defer cancel()
 			near, _ := net.Pipe()
 			return mtuprobe.Send(ctx, near)
 		})
-		if got != pb.Link_STALLED {
+		if advice.ReasonOf(got) != pb.Link_STALLED {
 			t.Error(got)
 		}
 	})
