@@ -15,6 +15,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/internal/cluster/readproof"
 	"github.com/ashlar/ashlar/internal/network/clientaddress"
 	"github.com/ashlar/ashlar/internal/network/connpair"
 	"github.com/ashlar/ashlar/internal/network/relay"
@@ -188,9 +189,16 @@ func (c *Client) send(ctx context.Context, addr, path string, id []byte, req *fa
 		var digits [10]byte
 		req.Header.SetBytesV(protocol.HeaderGeneration, strconv.AppendUint(digits[:0], uint64(met), 10))
 	}
+	proof := readproof.ToSend(ctx)
+	if proof != nil {
+		req.Header.Set(readproof.Header, proof.Format())
+	}
 	err = h.destination.Watch(h.probe, func() error { return c.exchangeWithRetry(ctx, h, req, resp, id) })
 	if err != nil {
 		return err
+	}
+	if proof != nil && string(resp.Header.Peek(protocol.HeaderRequest)) == string(id) {
+		proof.ReadResponse(resp.Header.Peek(readproof.Header))
 	}
 	return c.checkResponse(addr, resp, id)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/internal/cluster/readproof"
 	"github.com/ashlar/ashlar/internal/logging/trace"
 	"github.com/ashlar/ashlar/internal/network/clientaddress"
 	"github.com/ashlar/ashlar/internal/security/securerandom"
@@ -58,6 +59,7 @@ type requestContext struct {
 	key           any
 	watch         *trace.Stopwatch
 	clientAddress string
+	proof         *readproof.Call
 }
 
 type (
@@ -80,6 +82,8 @@ func (c *requestContext) Value(key any) any {
 		return c.key
 	case clientaddress.ReceivedKey:
 		return c.clientAddress
+	case readproof.ReceivedKey:
+		return c.proof
 	case trace.StopwatchKey:
 		return c.watch
 	}
@@ -98,7 +102,7 @@ func (x *exchange) context() context.Context {
 			x.end = end
 		}
 		client := string(x.http.Request.Header.Peek(clientaddress.Header))
-		x.ctx, x.timed = &requestContext{timed, x.id, x.json, x.http.Conn(), x.key, &x.watch, client}, arrived
+		x.ctx, x.timed = &requestContext{timed, x.id, x.json, x.http.Conn(), x.key, &x.watch, client, x.proof}, arrived
 	}
 	return x.ctx
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/internal/cluster/readproof"
 	"github.com/ashlar/ashlar/internal/logging/trace"
 	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/protocol"
@@ -49,6 +50,8 @@ type exchange struct {
 	// route is nil until the request's path has been matched.
 	route *route
 	watch trace.Stopwatch
+	// proof is nil unless the request has its header.
+	proof *readproof.Call
 }
 
 type exchangeKey struct{}
@@ -67,6 +70,9 @@ func (s *Server) serveExchange(x *exchange) {
 	defer x.endRequest()
 	if err := x.handleRequest(); err != nil {
 		x.writeError(err)
+	}
+	if shown := x.proof.Shown(); !shown.IsZero() {
+		x.http.Response.Header.Set(readproof.Header, shown.String())
 	}
 }
 
@@ -119,7 +125,7 @@ func (x *exchange) checkRequest() (*route, error) {
 	if len(id) == 0 || badID != nil {
 		id = s.ids.next()
 	}
-	x.id = string(id)
+	x.id, x.proof = string(id), readproof.Parse(h.Peek(readproof.Header))
 	s.setCommonHeaders(x.http, id)
 	badBody := x.openBody()
 	switch {
