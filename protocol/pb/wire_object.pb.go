@@ -791,7 +791,7 @@ type ObjectInfo struct {
 	Imported bool `protobuf:"varint,70,opt,name=imported,proto3" json:"imported,omitempty"`
 	// The protocol.Code that the object asks for; redundancy is 0 then.
 	Code uint32 `protobuf:"varint,100,opt,name=code,proto3" json:"code,omitempty"`
-	// Only in the response to a lookup in a bucket with lifecycle rules: the metaserver's clock, less the age that rules count.
+	// Only in the response to a lookup: the midnight from which lifecycle rules count its days, if its date says an earlier one.
 	AgesFromUnixMs int64 `protobuf:"varint,1190,opt,name=ages_from_unix_ms,json=agesFromUnixMs,proto3" json:"ages_from_unix_ms,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
