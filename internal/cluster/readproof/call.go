@@ -1,8 +1,8 @@
 // Package readproof lets an S3 request prove leadership once, and not for each of its reads
 // (docs/internals/reads.md).
 //
-// A [Proof] belongs to one S3 request. It remembers the highest version that the request has read or written, its
-// floor. A [Call] carries that floor to a metaserver, and brings back the version that the metaserver has shown. Earlier
+// A [Proof] belongs to one S3 request. It remembers the latest position that the request has read or written, its
+// floor. A [Call] carries that floor to a metaserver, and brings back the position that the metaserver has shown. Earlier
 // releases ignore the header and send none, so each of their reads proves leadership again.
 package readproof
 
@@ -19,15 +19,19 @@ const Header = "Ashlar-Proof"
 
 const nearSuffix = " near"
 
+// Position is a generation, and as its counter the index of the last log entry that a state has applied. The version of
+// the state would not do, because not every entry raises it.
+type Position = protocol.Version
+
 // Call is the part of a proof that travels with one request to a metaserver, or with one batch.
 type Call struct {
 	// Floor is zero if the caller has no proof. Otherwise any state that is as new will do for a linearizable read.
-	Floor protocol.Version
+	Floor Position
 	// IsNear asks a follower to prove a read itself, instead of naming the leader.
 	IsNear bool
 
 	mu    sync.Mutex
-	shown protocol.Version
+	shown Position
 }
 
 // Format returns the header of the request.
@@ -52,25 +56,25 @@ func Parse(header []byte) *Call {
 	return &Call{Floor: floor, IsNear: isNear}
 }
 
-// Show records that the response rests on the state at version v, which has all that was acknowledged before the S3
+// Show records that the response rests on the state at position v, which has all that was acknowledged before the S3
 // request began.
-func (c *Call) Show(v protocol.Version) {
+func (c *Call) Show(v Position) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.shown = c.shown.Max(v)
 }
 
-// Shown returns the highest version of Show. It is zero if the response proves nothing, and for a nil call.
-func (c *Call) Shown() protocol.Version {
+// Shown returns the latest position of Show. It is zero if the response proves nothing, and for a nil call.
+func (c *Call) Shown() Position {
 	if c == nil {
-		return protocol.Version{}
+		return Position{}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.shown
 }
 
-// ReadResponse takes the version from a response's header, if it has one.
+// ReadResponse takes the position from a response's header, if it has one.
 func (c *Call) ReadResponse(header []byte) {
 	if len(header) == 0 {
 		return

@@ -4,8 +4,6 @@ import (
 	"context"
 	"sync"
 	"time"
-
-	"github.com/ashlar/ashlar/protocol"
 )
 
 // maxAge is how long a proof is used. A request is linearizable with a proof of any age. The limit only keeps one that
@@ -16,8 +14,8 @@ const maxAge = time.Second
 // never holds.
 type Proof struct {
 	mu sync.Mutex
-	// floor is the highest version that any call has shown.
-	floor protocol.Version
+	// floor is the latest position that any call has shown.
+	floor Position
 	// provedAt is zero while the next read must prove leadership.
 	provedAt time.Time
 	// drops counts the calls of Drop. A call that began before one of them may have missed its cause.
@@ -39,7 +37,7 @@ func Of(ctx context.Context) *Proof {
 }
 
 // Begin returns the floor for a call that begins now, and what [Proof.Learn] needs to know about that moment.
-func (p *Proof) Begin() (floor protocol.Version, drops uint64) {
+func (p *Proof) Begin() (floor Position, drops uint64) {
 	if p == nil {
 		return floor, 0
 	}
@@ -51,7 +49,7 @@ func (p *Proof) Begin() (floor protocol.Version, drops uint64) {
 	return floor, p.drops
 }
 
-// Learn takes the outcome of a call. A response that shows no version may have revealed or changed anything, so it drops
+// Learn takes the outcome of a call. A response that shows no position may have revealed or changed anything, so it drops
 // the proof.
 func (p *Proof) Learn(c *Call, drops uint64) {
 	shown := c.Shown()
