@@ -25,6 +25,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/network/pathcheck"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -223,7 +224,7 @@ func (a *App) OpenClient(ctx context.Context) (*client.Client, error) {
 	if cfg.Key, err = a.Key(); err != nil {
 		return nil, err
 	}
-	opening, cancel := context.WithTimeout(ctx, a.connectTimeout)
+	opening, cancel := a.limitOpening(ctx, cfg.Endpoints)
 	defer cancel()
 	c, err := client.Open(opening, cfg)
 	if err != nil && opening.Err() != nil && ctx.Err() == nil {
@@ -234,6 +235,14 @@ func (a *App) OpenClient(ctx context.Context) (*client.Client, error) {
 		a.updateLogin(c.Metaservers())
 	}
 	return c, err
+}
+
+// limitOpening applies --connect-timeout. Its default allows for distant metaservers.
+func (a *App) limitOpening(ctx context.Context, endpoints []string) (context.Context, context.CancelFunc) {
+	if a.connectTimeout != defaultConnectTimeout {
+		return context.WithTimeout(ctx, a.connectTimeout)
+	}
+	return pathcheck.WithTimeout(ctx, a.connectTimeout, pathcheck.RoundTripsOfRequest, endpoints...)
 }
 
 // BindTLS adds the flags for the files of a certificate. usage says what --tls-cert is.

@@ -58,7 +58,7 @@ func (a *App) RemoteConfig(r Remote) (cfg client.Config, err error) {
 
 // OpenRemote connects to the cluster of RemoteConfig.
 func (a *App) OpenRemote(ctx context.Context, cfg client.Config) (*client.Client, error) {
-	opening, cancel := context.WithTimeout(ctx, a.connectTimeout)
+	opening, cancel := a.limitOpening(ctx, cfg.Endpoints)
 	defer cancel()
 	c, err := client.Open(opening, cfg)
 	if err == nil {

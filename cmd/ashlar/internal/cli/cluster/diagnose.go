@@ -112,7 +112,7 @@ func diagnose[T any](
 	if len(machines)+len(roles) == 0 && isSilent && knowsCluster {
 		machines = []diagnosis.Machine{{Peers: c.app.Endpoints}}
 	}
-	seen := diagnosis.Facts{Status: r.Status, IsCurrent: r.IsCurrent, Transfers: r.Transfers}
+	seen := diagnosis.Facts{Status: r.Status, IsCurrent: r.IsCurrent, Transfers: r.Transfers, Paths: r.Paths}
 	for _, m := range machines {
 		facts := seen
 		facts.Machine = m

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/network/mtuprobe"
+	"github.com/ashlar/ashlar/internal/network/pathcheck"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -16,25 +17,28 @@ const (
 	LeaderWait = 5 * time.Second
 	// staleDelay spares a healthy cluster the stale read.
 	staleDelay = 2 * time.Second
+	// roundTripsOfReading is how many round trips a reading may take, with those between the metaservers.
+	roundTripsOfReading = 20
 )
 
-// Reading is what the metaservers have said. Status, IsCurrent and Transfers are as in Facts.
+// Reading is what the metaservers have said. Status, IsCurrent, Transfers and Paths are as in Facts.
 type Reading[T any] struct {
 	Status    *pb.ClusterStatus
 	IsCurrent bool
 	Transfers map[uint32]string
+	Paths     map[string]pathcheck.Path
 	Value     T
 	// Err is set if no metaserver has responded.
 	Err error
 }
 
 // ReadCluster reads the status and calls read: at the leader, or else at any metaserver. It takes at most seven
-// seconds. The leader counts only if it can exchange large packets with this machine.
+// seconds, and more if the metaservers are far away. The leader counts only if it can exchange large packets with this machine.
 func ReadCluster[T any](ctx context.Context, c *client.Client, read func(context.Context, *client.Client, bool) (T, error)) Reading[T] {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ask := func(stale bool, opts ...client.Option) (r Reading[T]) {
-		asking, cancel := context.WithTimeout(ctx, LeaderWait)
+		asking, cancel := pathcheck.WithTimeout(ctx, LeaderWait, roundTripsOfReading, c.Metaservers()...)
 		defer cancel()
 		r.Status, r.Err = c.Status(asking, opts...)
 		if r.Err == nil && !stale {
@@ -54,7 +58,12 @@ func ReadCluster[T any](ctx context.Context, c *client.Client, read func(context
 	second := make(chan Reading[T], 1)
 	go func() {
 		sleep.For(delay, staleDelay)
-		second <- ask(true, client.WithLevel(client.Stale))
+		r := ask(true, client.WithLevel(client.Stale))
+		if leader := (Facts{Status: r.Status}).findLeader(); leader != nil {
+			address := leader.GetClientAddress()
+			r.Paths = map[string]pathcheck.Path{address: pathcheck.Check(ctx, address)}
+		}
+		second <- r
 	}()
 	first := ask(false)
 	if first.Err == nil {

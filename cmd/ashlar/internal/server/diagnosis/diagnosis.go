@@ -84,6 +84,7 @@ func (j *judge) judgeMachine() {
 	j.judgeDisks()
 	j.judgeMetadata()
 	j.judgeProcess()
+	j.judgeLatency()
 	j.judgeInbound()
 	j.judgeLinks()
 	j.judgeLeftBehind()

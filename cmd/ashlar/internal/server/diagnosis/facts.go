@@ -13,6 +13,8 @@
 //   - Harmless first: a step that gives anything up is an alternative to steps that bring it back.
 //   - The last copy stays: no step replaces the only disk, or one without which blocks cannot be read. The exception is
 //     a lost quorum, whose last step is marked as losing data, and follows a count of the damage.
+//   - Only what was tested is blamed: a step names a firewall if connections get no response, and the MTU if small
+//     packets pass where large ones do not. Timeouts allow for distance.
 //   - What responds is not lost: a firewall, a wrong clock, a full disk or a changed address leads to no such step.
 package diagnosis
 
@@ -29,6 +31,7 @@ import (
 	"github.com/ashlar/ashlar/internal/disk/hung"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/health/metadamage"
+	"github.com/ashlar/ashlar/internal/network/pathcheck"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -42,7 +45,9 @@ type Facts struct {
 	IsCurrent bool
 	// Transfers has the error of a transfer to each blockserver that was probed, by its number. "" means success.
 	Transfers map[uint32]string
-	Links     []Link
+	// Paths has the tests of the paths to the ports at which a request has failed, by address.
+	Paths map[string]pathcheck.Path
+	Links []Link
 }
 
 // Machine describes an `ashlar server`, or a single role. It is passed between processes as JSON.

@@ -117,7 +117,7 @@ func (l Link) describe() (kind *advice.Kind, what string, steps []advice.Step) {
 	dns := advice.FixDNS("make "+host+" resolve to that machine, in DNS or /etc/hosts", l.Address)
 	switch l.State {
 	case Blocked:
-		return advice.LinkBlocked, name + " is up, but connections from this machine to " + l.Address + " get no response", []advice.Step{openLinkTo(l.Address)}
+		return advice.LinkBlocked, name + " is up, but connections from this machine to " + l.Address + " get no response", []advice.Step{openFirewall(l.Address)}
 	case NoDNS:
 		return advice.NameUnresolved, "DNS does not respond when asked for " + host, []advice.Step{dns}
 	case UnknownName:
@@ -156,7 +156,7 @@ func (j *judge) addLink(l Link) {
 		return // The leader is about to notice.
 	case isReachedByLeader && l.State == Silent:
 		kind, what = advice.LinkBlocked, "the leader reaches "+l.Machine+", but connections from this machine to "+l.Address+" get no response"
-		steps = []advice.Step{openLinkTo(l.Address)}
+		steps = []advice.Step{openFirewall(l.Address)}
 	case isReachedByLeader:
 	case j.countUnreadable() > 0:
 		what += "; " + text.Count(j.countUnreadable(), "block") + " cannot be read"
@@ -279,6 +279,6 @@ func (j *judge) judgeInbound() {
 	why, _, _ := strings.Cut(silent.GetWhySilent(), "; ")
 	j.explainServer()
 	j.add(advice.LinkBlocked.New(j.subject(), j.command()+" and its disks work, but the leader cannot connect to "+address,
-		openLinkTo(address),
+		mendSilence(advice.SilenceOf(silent), address),
 		advice.FixDNS("if no firewall is in the way, check that "+host+" leads to this machine on the others", address).Else()), why)
 }

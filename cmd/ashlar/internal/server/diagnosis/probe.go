@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/ashlar/ashlar/internal/network/hostport"
+	"github.com/ashlar/ashlar/internal/network/pathcheck"
 	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -35,6 +35,8 @@ type Link struct {
 	// Ahead is how far the other clock is ahead of this one. It is valid if HasClock is set.
 	Ahead    time.Duration
 	HasClock bool
+	// RoundTrip is measured only if connections take so long that it may be a cause.
+	RoundTrip time.Duration
 }
 
 // LinkState is the result of probing the ports of a machine.
@@ -146,15 +148,24 @@ func (f Facts) nodes() []*pb.BlockNode {
 	return filter(f.Status.GetNodes(), func(n *pb.BlockNode) bool { return n.GetState() != pb.NodeState_NODE_STATE_REMOVED })
 }
 
-// ProbeLinks sets Links. It connects only to machines of the cluster, and takes at most four seconds.
+// ProbeLinks sets Links, and Paths for a client that no metaserver serves. It connects only to machines of the cluster,
+// and takes about four seconds at most, unless they are far away.
 func (f *Facts) ProbeLinks(ctx context.Context) {
 	targets := f.listTargets()
 	f.Links = make([]Link, min(len(targets), maxProbedMachines))
 	var probing sync.WaitGroup
+	known := *f
 	for i := range f.Links {
-		probing.Go(func() { f.Links[i] = f.probeMachine(ctx, targets[i]) })
+		probing.Go(func() { known.Links[i] = known.probeMachine(ctx, targets[i]) })
+	}
+	if f.isClient() && len(targets) > 0 {
+		address := targets[0].addresses[0]
+		f.Paths = map[string]pathcheck.Path{address: pathcheck.Check(ctx, address)}
 	}
 	probing.Wait()
+	if f.isMissedByLeader() {
+		f.measureLeader(ctx)
+	}
 }
 
 func (f Facts) probeMachine(ctx context.Context, t *target) Link {
@@ -167,8 +178,20 @@ func (f Facts) probeMachine(ctx context.Context, t *target) Link {
 		}
 		return link
 	}
+	ports, isUp := f.probePorts(ctx, t)
+	link.judge(ports, isUp, f.Cluster)
+	isNear := slices.ContainsFunc(ports, func(p port) bool { return p.err == nil && p.took < maxRoundTrip })
+	if link.State == Open && !isNear {
+		link.RoundTrip, _ = pathcheck.MeasureRoundTrip(ctx, link.Address)
+	}
+	return link
+}
+
+// probePorts also reports whether the machine is up, whatever those ports do.
+func (f Facts) probePorts(ctx context.Context, t *target) (all []port, isUp bool) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
+	host := hostport.Host(t.addresses[0])
 	ports := make([]port, min(len(t.addresses), maxProbedPorts))
 	var probing sync.WaitGroup
 	probe := probePort
@@ -182,10 +205,12 @@ func (f Facts) probeMachine(ctx context.Context, t *target) Link {
 	for i := range raftPorts {
 		probing.Go(func() { raftPorts[i] = connect(ctx, t.raftAddresses[i]) })
 	}
-	isUp := hostport.IsLoopback(host) || f.S3Port != 0 && !connect(ctx, net.JoinHostPort(host, strconv.Itoa(f.S3Port))).isSilent()
+	isUp = hostport.IsLoopback(host)
+	if !isUp && f.S3Port != 0 {
+		isUp = !connect(ctx, net.JoinHostPort(host, strconv.Itoa(f.S3Port))).isSilent()
+	}
 	probing.Wait()
-	link.judge(append(ports, raftPorts...), isUp, f.Cluster)
-	return link
+	return append(ports, raftPorts...), isUp
 }
 
 func lookUp(ctx context.Context, host string) ([]string, error) {
@@ -194,30 +219,27 @@ func lookUp(ctx context.Context, host string) ([]string, error) {
 	return net.DefaultResolver.LookupHost(ctx, host)
 }
 
-// port is the result of one probe. err is that of the TCP connection.
+// port is the result of one probe. err and took are those of the TCP connection.
 type port struct {
 	address  string
 	err      error
+	took     time.Duration
 	cluster  string
 	hasClock bool
 	ahead    time.Duration
 }
 
-// windowsRefused is WSAECONNREFUSED.
-const windowsRefused = syscall.Errno(10061)
-
-func (p port) isRefused() bool {
-	return errors.Is(p.err, syscall.ECONNREFUSED) || errors.Is(p.err, windowsRefused)
-}
+func (p port) isRefused() bool { return pathcheck.IsRefused(p.err) }
 
 func (p port) isSilent() bool { return p.err != nil && !p.isRefused() }
 
 func connect(ctx context.Context, address string) port {
+	began := time.Now()
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err == nil {
 		_ = conn.Close()
 	}
-	return port{address: address, err: err}
+	return port{address: address, err: err, took: time.Since(began)}
 }
 
 // askReadiness returns nil if there is no response. It verifies no certificate, because a wrong clock would fail that.

@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/internal/network/mtuprobe"
+	"github.com/ashlar/ashlar/internal/network/pathcheck"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -27,7 +28,7 @@ const (
 	maxNamed = 5
 )
 
-// ProbeNodes sets Transfers. It wakes no disk. Only for a client does it probe the blockservers that the leader reaches.
+// ProbeNodes sets Transfers and Paths. It wakes no disk. Only for a client does it probe the blockservers that the leader reaches.
 func (r *Reading[T]) ProbeNodes(ctx context.Context, c *client.Client, isClient bool) {
 	if !(Facts{Status: r.Status, IsCurrent: r.IsCurrent}).IsFromLeader() {
 		return
@@ -46,26 +47,36 @@ func (r *Reading[T]) ProbeNodes(ctx context.Context, c *client.Client, isClient 
 		}
 		return doubtsLeader
 	})
-	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
-	defer cancel()
-	r.Transfers = map[uint32]string{}
+	r.Transfers, r.Paths = map[uint32]string{}, map[string]pathcheck.Path{}
 	var mu sync.Mutex
 	var probing sync.WaitGroup
 	for chunk := range slices.Chunk(nodes, 1+len(nodes)/maxProbedNodes) {
 		probing.Go(func() {
-			_, err := c.ProbeNode(mtuprobe.ForReadiness(ctx), chunk[0].GetAddress())
-			// These responses show that the link works.
-			isStarting := protocol.KindOf(err) == protocol.NotRegistered && chunk[0].GetReachable()
-			var failure string
-			if err != nil && !isStarting && protocol.KindOf(err) != protocol.Busy {
-				failure = protocol.AsError(err).Error()
+			n := chunk[0]
+			failure := tryTransfer(ctx, c, n)
+			var path pathcheck.Path
+			if failure != "" && n.GetReachable() {
+				path = pathcheck.Check(ctx, n.GetAddress())
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			r.Transfers[chunk[0].GetNode()] = failure
+			r.Transfers[n.GetNode()], r.Paths[n.GetAddress()] = failure, path
 		})
 	}
 	probing.Wait()
+}
+
+// tryTransfer returns the text of an error, or "".
+func tryTransfer(ctx context.Context, c *client.Client, n *pb.BlockNode) string {
+	ctx, cancel := pathcheck.WithTimeout(ctx, transferTimeout, pathcheck.RoundTripsOfRequest, n.GetAddress())
+	defer cancel()
+	_, err := c.ProbeNode(mtuprobe.ForReadiness(ctx), n.GetAddress())
+	// These responses show that the link works.
+	isStarting := protocol.KindOf(err) == protocol.NotRegistered && n.GetReachable()
+	if err == nil || isStarting || protocol.KindOf(err) == protocol.Busy {
+		return ""
+	}
+	return protocol.AsError(err).Error()
 }
 
 // listProbed returns the probed blockservers that the leader reaches, or those that it does not.
@@ -92,14 +103,9 @@ func (f Facts) findLeader() *pb.MetaMember {
 	return first(f.Status.GetMembers(), (*pb.MetaMember).GetLeader)
 }
 
-func openLinkTo(address string) advice.Step {
-	return advice.OpenLink("allow TCP to "+address+" and the cluster's other ports in the firewalls of both machines, and check that they and their switch ports have the same MTU", address)
-}
-
 func (j *judge) judgeService() {
 	leader := j.findLeader()
 	host := cmp.Or(leader.GetMachine(), hostport.Host(leader.GetClientAddress()))
-	lookThere := advice.Show("if the link works, look for the cause on "+host, "doctor").On(host).Else()
 	failed := filter(j.listProbed(true), j.hasFailedTransfer)
 	switch {
 	case j.isLeaderCutOff():
@@ -108,27 +114,28 @@ func (j *judge) judgeService() {
 			j.explain(machineSubject(host), Disk{Node: n.GetNode()})
 		}
 		what := "the leader on " + host + " cannot use the blockservers at " + nameAddresses(silent) + ", although they serve this machine"
-		step := openLinkTo(silent[0].GetAddress()).On(host)
+		step := mendSilence(advice.SilenceOf(silent[0]), silent[0].GetAddress()).On(host)
 		if advice.SilenceOf(silent[0]) == pb.Link_LATE {
-			step.Text = "check the load on the CPU of " + host + ", and the bandwidth of its links"
+			step.Text = "check the load on the CPU of " + host + ", and the latency and the bandwidth of its links"
 		}
 		j.add(advice.LinkBlocked.New(machineSubject(host), what+"; it cannot repair or delete blocks", step))
 		j.doubtsOutage = true
 	case len(j.Causes) > 0:
 	case leader != nil && !j.IsCurrent:
 		what := "the leader on " + host + " does not answer this machine, so the cluster could not be checked, and clients here may not be served"
-		j.add(advice.LeaderUnreachable.New(j.subject(), what, openLinkTo(leader.GetClientAddress()), lookThere))
+		steps, evidence := j.explainPath(leader.GetClientAddress(), host)
+		j.add(advice.LeaderUnreachable.New(j.subject(), what, steps...), evidence)
 	case j.Status == nil && j.isClient() && len(j.Links) > 0:
 		what := "the metaservers accept connections from this machine, but none answers, so the cluster could not be checked"
-		j.add(advice.LeaderUnreachable.New(j.subject(), what, openLinkTo(j.Links[0].Address),
-			advice.Read("if the link works, run `ashlar doctor` on "+j.Links[0].Machine).Else()))
+		steps, evidence := j.explainPath(j.Links[0].Address, j.Links[0].Machine)
+		j.add(advice.LeaderUnreachable.New(j.subject(), what, steps...), evidence)
 	case len(failed) > 0:
-		f := advice.LinkBlocked.New(j.subject(), "this machine cannot exchange data with "+nameAddresses(failed)+", although the leader can",
-			openLinkTo(failed[0].GetAddress()))
+		steps, evidence := j.explainPath(failed[0].GetAddress(), hostport.Host(failed[0].GetAddress()))
+		f := advice.LinkBlocked.New(j.subject(), "this machine cannot exchange data with "+nameAddresses(failed)+", although the leader can", steps...)
 		if j.IsSelfReported && len(j.listProbed(true))-len(failed) < int(j.Status.GetQuorum()) {
 			f.Severity = pb.Finding_CRITICAL
 		}
-		j.add(f, j.Transfers[failed[0].GetNode()])
+		j.add(f, j.Transfers[failed[0].GetNode()], evidence)
 	}
 }
 

@@ -166,5 +166,5 @@ func addReading(m diagnosis.Machine, got reading) diagnosis.Facts {
 		m.ReadError = protocol.AsError(got.Err).Detail
 		m.IsRefused = m.Role != "" && protocol.KindOf(got.Err) == protocol.Unauthorized
 	}
-	return diagnosis.Facts{Machine: m, Status: got.Status, IsCurrent: got.IsCurrent, Transfers: got.Transfers}
+	return diagnosis.Facts{Machine: m, Status: got.Status, IsCurrent: got.IsCurrent, Transfers: got.Transfers, Paths: got.Paths}
 }

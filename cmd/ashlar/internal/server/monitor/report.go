@@ -10,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/internal/network/pathcheck"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -26,6 +27,7 @@ type Report struct {
 	Status, Findings []byte
 	IsCurrent        bool
 	Transfers        map[uint32]string
+	Paths            map[string]pathcheck.Path
 	// IsUnconfirmed means that only the settings of a unit show this server. It may never have run.
 	IsUnconfirmed bool
 }
@@ -33,7 +35,7 @@ type Report struct {
 type reading = diagnosis.Reading[*pb.FindingsAnswer]
 
 func newReport(m diagnosis.Machine, r reading) Report {
-	report := Report{Machine: m, IsCurrent: r.IsCurrent, Transfers: r.Transfers}
+	report := Report{Machine: m, IsCurrent: r.IsCurrent, Transfers: r.Transfers, Paths: r.Paths}
 	if r.Err == nil && r.Status != nil {
 		report.Status, _ = proto.Marshal(r.Status) // It was decoded just now.
 	}
@@ -49,7 +51,7 @@ func (r Report) Facts() diagnosis.Facts {
 	if len(r.Status) == 0 || proto.Unmarshal(r.Status, status) != nil {
 		return diagnosis.Facts{Machine: r.Machine}
 	}
-	return diagnosis.Facts{Machine: r.Machine, Status: status, IsCurrent: r.IsCurrent, Transfers: r.Transfers}
+	return diagnosis.Facts{Machine: r.Machine, Status: status, IsCurrent: r.IsCurrent, Transfers: r.Transfers, Paths: r.Paths}
 }
 
 // ClusterFindings returns the findings of the cluster, or nil if they are unknown.
@@ -66,7 +68,7 @@ func connectAndRead(ctx context.Context, role diagnosis.Role, cfg client.Config,
 	if len(cfg.Endpoints) == 0 {
 		return reading{Err: protocol.Errorf(protocol.Unavailable, "no metaserver is known")}
 	}
-	opening, cancel := context.WithTimeout(ctx, connectTimeout)
+	opening, cancel := pathcheck.WithTimeout(ctx, connectTimeout, pathcheck.RoundTripsOfRequest, cfg.Endpoints...)
 	defer cancel()
 	cfg.Endpoints = slices.Compact(slices.Sorted(slices.Values(cfg.Endpoints)))
 	c, err := client.Open(opening, cfg)
