@@ -62,7 +62,7 @@ func (l *Layer) CheckBothWays(ctx context.Context, id string) error {
 				err = l.checkOpen(address, stepTimeout)
 			}
 			if err != nil {
-				results[i] = &links.PortError{Address: address, Err: err}
+				results[i] = &links.PortError{Address: address, Err: l.excuseDistance(ctx, address, err)}
 			}
 		})
 	}

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"context"
 	"errors"
 	"net"
 	"testing"
@@ -60,5 +61,26 @@ func TestAHandshakeThatStallsFailsTheCheck(t *testing.T) {
 	_ = slow.Close()
 	if err := a.CheckBothWays(t.Context(), "slow"); err == nil || errors.Is(err, advice.ErrStalled) {
 		t.Errorf("a closed port: %v", err)
+	}
+}
+
+func TestALongLinkIsNotSaidToLosePackets(t *testing.T) {
+	tier.Need(t, tier.CI)
+	slow, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer slow.Close()
+	a := startLayer(t, "a", func(c *Config) {
+		c.Places = func(string) []string { return []string{slow.Addr().String()} }
+		c.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+			travel, cancel := context.WithTimeout(ctx, farRoundTrip)
+			defer cancel()
+			<-travel.Done()
+			return new(net.Dialer).DialContext(ctx, "tcp", address)
+		}
+	})
+	if err := a.CheckBothWays(t.Context(), "slow"); !errors.Is(err, advice.ErrLate) {
+		t.Errorf("a handshake that times out far away: %v", err)
 	}
 }
