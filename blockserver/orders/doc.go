@@ -10,7 +10,8 @@
 // link is, the fewer of them run at once.
 //
 // While client load is high, copies, parity computations and shard writes are throttled (package yield), if the leader
-// allows that. They run after the other orders of their batch.
+// allows that. They run after the other orders of their batch. On a thin link, any client load is enough to make them
+// pause for half of the time.
 //
 // Invariants, by name:
 //   - Lower is refused: the node remembers the highest recovery generation (raised by a restore) and Raft term of any

@@ -57,6 +57,8 @@ type transfers struct {
 	life  context.Context
 	end   context.CancelFunc
 	group sync.WaitGroup
+	// begunBytes and endedBytes are the sizes of all transfers that have ever begun, and ended.
+	begunBytes, endedBytes atomic.Int64
 
 	mu    sync.Mutex
 	known map[transferKey]*transfer
@@ -112,12 +114,19 @@ func (w *Worker) carryOutTransfer(ctx context.Context, t task) *pb.OrderAnswer {
 		endArrival()
 		return handedBackResult(t.order)
 	}
+	if !w.awaitLink(inSlice, t) {
+		all.flow.Release(size, time.Now(), false)
+		endArrival()
+		return handedBackResult(t.order)
+	}
 	leave := w.awaitTurn(ctx, t)
 	defer leave()
 	return all.await(ctx, all.start(t.order, func(ctx context.Context) *pb.OrderAnswer {
 		defer endArrival()
 		begun := time.Now()
-		result := w.carryOutOne(ctx, t)
+		measured, end := w.measureTransfer(ctx, size)
+		result := w.carryOutOne(measured, t)
+		end()
 		all.flow.Release(size, begun, result.Ack != nil || result.Surveyed != nil)
 		return result
 	}), t)

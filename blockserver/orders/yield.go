@@ -2,8 +2,11 @@ package orders
 
 import (
 	"context"
+	"sync/atomic"
+	"time"
 
 	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
 // turnsShare limits throttled orders to 1/turnsShare of the batch's time slice when they run after its other orders.
@@ -35,4 +38,29 @@ func (w *Worker) awaitTurn(ctx context.Context, t task) (leave func()) {
 		return w.cfg.Users.Enter(ctx)
 	}
 	return func() {}
+}
+
+// awaitLink waits while a thin link is left to users, if that applies to the order. It returns false if ctx is done first.
+func (w *Worker) awaitLink(ctx context.Context, t task) bool {
+	return !yields(t.batch, t.order) || w.cfg.Users.AwaitLink(ctx)
+}
+
+// measureTransfer returns the context for a transfer of size bytes. end tells the throttle for how long they have moved,
+// which leaves out the time of this node's disk.
+func (w *Worker) measureTransfer(ctx context.Context, size int) (measured context.Context, end func()) {
+	all := w.transfers
+	endedBefore := all.endedBytes.Load()
+	all.begunBytes.Add(int64(size))
+	var first, last atomic.Pointer[time.Time]
+	measured = rpc.OnProgress(ctx, func() {
+		now := new(time.Now())
+		first.CompareAndSwap(nil, now)
+		last.Store(now)
+	})
+	return measured, func() {
+		all.endedBytes.Add(int64(size))
+		if moved := last.Load(); moved != nil {
+			w.cfg.Users.NoteTransfer(all.begunBytes.Load()-endedBefore, moved.Sub(*first.Load()))
+		}
+	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
 	"github.com/ashlar/ashlar/integration/sim/seeded"
+	"github.com/ashlar/ashlar/internal/pacing/yield"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -41,9 +42,10 @@ type node struct {
 
 // link carries the bytes that a node receives, for all its connections.
 type link struct {
-	mu     sync.Mutex
-	freeAt time.Time
-	bytes  uint64
+	mu sync.Mutex
+	// usedAt is when the first byte came.
+	usedAt, freeAt time.Time
+	bytes          uint64
 }
 
 // carry waits until size bytes have passed, behind those that are on their way.
@@ -51,6 +53,9 @@ func (l *link) carry(size, rate int) {
 	l.mu.Lock()
 	if now := time.Now(); l.freeAt.Before(now) {
 		l.freeAt = now
+	}
+	if l.bytes == 0 {
+		l.usedAt = l.freeAt
 	}
 	l.freeAt = l.freeAt.Add(time.Duration(size) * time.Second / time.Duration(rate))
 	l.bytes += uint64(size)
@@ -97,7 +102,7 @@ func (n *node) start(capacity uint64) {
 		return near
 	}}
 	n.config = orders.Config{
-		Store: n.store, Client: rpc.NewClient(client), Logger: slog.New(slog.DiscardHandler),
+		Store: n.store, Client: rpc.NewClient(client), Logger: slog.New(slog.DiscardHandler), Users: yield.NewGate(1),
 		Charge: func(int) (func(), error) { return func() {}, nil },
 	}
 	n.worker = orders.New(n.config)

@@ -1,10 +1,11 @@
 // Package yield throttles background work in favour of users' requests.
 //
 // A server counts each user request in its [Gate]. While there are many, background work runs with limited concurrency
-// and pauses between steps. Otherwise it runs at full speed.
+// and pauses between steps. Otherwise it runs at full speed. A thin link cannot carry many requests, so there a single
+// one is enough (link.go).
 //
 // Invariants, by name:
-//   - No starvation: no wait and no pause is longer than MaxWait.
+//   - No starvation: no wait and no pause is longer than MaxWait, or than MaxLinkPause on a thin link.
 //   - Clocks only throttle: time decides when work is done, never whether.
 package yield
 
@@ -41,7 +42,9 @@ type Gate struct {
 	requests         int
 	since, busyUntil time.Time
 	isOff            bool
-	// waited is the total time that work has waited for slots.
+	// linkFreeUntil is when transfers may begin again.
+	linkFreeUntil time.Time
+	// waited is the total time that work has waited for slots and for the link.
 	waited time.Duration
 }
 
@@ -71,7 +74,7 @@ func (g *Gate) SetOff(off bool) {
 	g.isOff = off
 }
 
-// Waited returns the sum of all waits for a slot.
+// Waited returns the sum of all waits for a slot and for the link.
 func (g *Gate) Waited() time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()
