@@ -122,7 +122,7 @@ func (c *Client) GetBlock(ctx context.Context, h Hash) ([]byte, error) {
 		ref.Copies = append(ref.Copies, blocks.Copy{Node: NodeID(copied.GetNode()), Trusted: copied.GetTrusted()})
 	}
 	for _, node := range nodesFromWire(info.GetStandIns()) {
-		ref.Copies = append(ref.Copies, blocks.Copy{Node: node})
+		ref.Copies = append(ref.Copies, blocks.Copy{Node: node, StandIn: true})
 	}
 	counted := len(ref.Copies) > 0
 	if !counted {

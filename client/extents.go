@@ -58,7 +58,7 @@ func parseExtents(ans *pb.LookupAnswer) ([]extent, error) {
 			return nil, protocol.Errorf(protocol.Internal, "a metaserver listed a copy of block %d, but there are only %d blocks", c.GetBlock(), n)
 		}
 		ref := &list[c.GetBlock()].ref
-		ref.Copies = append(ref.Copies, blocks.Copy{Node: protocol.NodeID(c.GetNode()), Trusted: c.GetTrusted()})
+		ref.Copies = append(ref.Copies, blocks.Copy{Node: protocol.NodeID(c.GetNode()), Trusted: c.GetTrusted(), StandIn: c.GetStandIn()})
 	}
 	return list, nil
 }

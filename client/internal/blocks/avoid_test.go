@@ -86,7 +86,7 @@ func TestFullNodesRead(t *testing.T) {
 		}
 		plain := []byte("the block")
 		full.setGet(respondWith(plain, false))
-		if got, err := w.fleet.Fetch(t.Context(), Ref{Hash: protocol.HashOf(plain), Size: len(plain), Copies: []Copy{{1, true}}}); err != nil || !bytes.Equal(got, plain) {
+		if got, err := w.fleet.Fetch(t.Context(), Ref{Hash: protocol.HashOf(plain), Size: len(plain), Copies: []Copy{{Node: 1, Trusted: true}}}); err != nil || !bytes.Equal(got, plain) {
 			t.Errorf("reading from a full node: %q, %v", got, err)
 		}
 		r.beginExchange(1)

@@ -8,8 +8,8 @@
 //   - [Fleet.Store] uploads a compressed block to all its replica nodes at once and returns when a quorum has
 //     acknowledged it. The other uploads finish in the background.
 //   - [Fleet.StoreStripe] sends each shard of a stripe to one node, and needs all of them.
-//   - [Fleet.Fetch] reads a block from its best copy. It sends a hedged request when the first is slow, and tries the
-//     next copy after any failure.
+//   - [Fleet.Fetch] reads a block from its best copy. It sends a hedged request when the first is slow, or silent if it
+//     is distant (distance.go), and tries the next copy after any failure.
 //   - [Fleet.Prepare] asks which blocks need no upload. Many callers share one request.
 //   - [Fleet.ClaimStored] avoids uploading blocks that nodes already store although no object references them.
 //

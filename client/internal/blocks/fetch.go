@@ -19,6 +19,8 @@ import (
 type Copy struct {
 	Node    protocol.NodeID
 	Trusted bool
+	// StandIn means that the node has no copy, but reconstructs the block from the shards of other nodes.
+	StandIn bool
 }
 
 // Ref names a block to read. Size is its length in bytes, or negative if unknown. Pass is the read token for this
@@ -30,6 +32,10 @@ type Ref struct {
 	Pass   string
 	// Range, unless it is empty, is the part that the reader needs (Narrow).
 	Range blockindex.Range
+}
+
+func (r Ref) isStandIn(n protocol.NodeID) bool {
+	return slices.ContainsFunc(r.Copies, func(c Copy) bool { return c.Node == n && c.StandIn })
 }
 
 // fetchResult is the result of one request.
@@ -63,12 +69,12 @@ func (f *Fleet) Fetch(ctx context.Context, r Ref) (plain []byte, err error) {
 	defer func() { f.down.Release(size, begun, err == nil) }()
 	race, cancel := context.WithCancel(ctx)
 	defer cancel()
-	first := newLeadRequest(ctx, line[0])
+	first := f.newLeadRequest(ctx, line[0])
 	results := make(chan fetchResult, len(line))
-	pending := 0
+	pending, latest := 0, first.node
 	next := func(ctx context.Context) {
 		n := line[0]
-		line = line[1:]
+		latest, line = n, line[1:]
 		pending++
 		f.work.Go(func() {
 			plain, err := f.getBlock(ctx, l, n, r)
@@ -100,6 +106,15 @@ func (f *Fleet) Fetch(ctx context.Context, r Ref) (plain []byte, err error) {
 				next(race)
 			}
 		case <-hedge.C:
+			if !isStalled && len(line) > 0 {
+				patience := f.patienceLeft(r, first, latest, line[0], begun)
+				untilStall := f.pace.stallDelay(thinLinkFactor*size) - time.Since(begun)
+				if patience > 0 && untilStall > 0 {
+					hedge.Reset(min(patience, untilStall))
+					continue
+				}
+				isStalled = patience > 0
+			}
 			if len(line) > 0 && (isStalled || f.pace.takeHedge()) {
 				next(race)
 			}
@@ -144,11 +159,14 @@ type leadRequest struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	unlink func() bool
+	// progress is when bytes have moved.
+	progress *progress
 }
 
-func newLeadRequest(caller context.Context, n protocol.NodeID) leadRequest {
+func (f *Fleet) newLeadRequest(caller context.Context, n protocol.NodeID) leadRequest {
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(caller))
-	return leadRequest{n, ctx, cancel, context.AfterFunc(caller, func() { cancel(context.Cause(caller)) })}
+	ctx, progress := f.watchProgress(ctx, n)
+	return leadRequest{n, ctx, cancel, context.AfterFunc(caller, func() { cancel(context.Cause(caller)) }), progress}
 }
 
 func (r leadRequest) end() {

@@ -53,7 +53,7 @@ func TestSlowLink(t *testing.T) {
 					t.Errorf("store %d: %v", i, err)
 				}
 				for _, c := range claims {
-					refs[i].Copies = append(refs[i].Copies, Copy{c.Node, true})
+					refs[i].Copies = append(refs[i].Copies, Copy{Node: c.Node, Trusted: true})
 				}
 			})
 		}

@@ -29,6 +29,8 @@ type health struct {
 	// hungUntil is the time until which the node is considered hung, after a request to it got no response.
 	hungUntil time.Time
 	latency   time.Duration
+	// quickest is the shortest time until a response has begun; 0 before the first.
+	quickest time.Duration
 	// recent are the last samples of the latency, newest first. responded is the time of the newest.
 	recent    [slowInARow]time.Duration
 	responded time.Time
@@ -81,6 +83,7 @@ func (r *roster) endExchange(n protocol.NodeID, took time.Duration, err error) {
 		if h.latency == 0 {
 			h.latency = took
 		}
+		h.noteResponseTime(took)
 		copy(h.recent[1:], h.recent[:])
 		h.recent[0], h.responded = took, time.Now()
 		h.latency += time.Duration(ewmaWeight * float64(took-h.latency))

@@ -40,7 +40,7 @@ func TestWarmCopy(t *testing.T) {
 			defer mu.Unlock()
 			got := warm
 			warm = nil
-			return Ref{Hash: p.Hash, Size: len(plain), Copies: []Copy{{3, true}, {1, true}, {2, true}}}, got
+			return Ref{Hash: p.Hash, Size: len(plain), Copies: []Copy{{Node: 3, Trusted: true}, {Node: 1, Trusted: true}, {Node: 2, Trusted: true}}}, got
 		}
 		asksFirst := func(r Ref, busy protocol.NodeID, requests int) protocol.NodeID {
 			for _, n := range w.nodes {
