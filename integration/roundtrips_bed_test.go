@@ -227,8 +227,8 @@ func (b *farBed) listOperations() []timedOperation {
 			parts++
 			b.putPart("parts", upload, parts, content)
 		})},
-		// Its eight steps take long enough that their waits behind other calls of Raft add up to one more round trip.
-		{"S3: complete an upload", "bucket/get lookup bucket/get list lookup lookup lookup commit delete", 16 + 1, 8, func() func() {
+		// Its seven steps take long enough that their waits behind other calls of Raft add up to one more round trip.
+		{"S3: complete an upload", "bucket/get lookup bucket/get list list lookup commit delete", 14 + 1, 8, func() func() {
 			name := b.newName()
 			id := b.createUpload(name)
 			etag := b.putPart(name, id, 1, randomBytes(b.random, small))

@@ -8,10 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/statebucket"
@@ -288,13 +291,21 @@ func (g *Gateway) deleteParts(ctx context.Context, id string) error {
 	}
 }
 
+// deleteListedParts sends several batches at once, so that they share the log's round trips and syncs.
 func (g *Gateway) deleteListedParts(ctx context.Context, parts []client.Object) error {
 	names := make([]string, len(parts))
 	for i, p := range parts {
 		names[i] = p.Name
 	}
-	_, err := g.client.DeleteBatch(ctx, StateBucket, names)
-	return err
+	batches, ctx := errgroup.WithContext(ctx)
+	batches.SetLimit(maxDeleteBatches)
+	for batch := range slices.Chunk(names, protocol.MaxDeleteBatch) {
+		batches.Go(func() error {
+			_, err := g.client.DeleteBatch(ctx, StateBucket, batch)
+			return err
+		})
+	}
+	return batches.Wait()
 }
 
 // An upload id begins with the cluster's counted time (elapsed time as recorded in the log) at the start of the upload,

@@ -40,6 +40,11 @@ func (s *Store) WithAttributes(ctx context.Context, o client.Object) (client.Obj
 	of := subjectOf(o)
 	if o.Bucket == home {
 		of.version = client.Version{} // Before there were labels, uploads had settings without a version.
+		_, hasSettings, err := s.findFirst(ctx, home, of.root)
+		if err != nil {
+			return o, err
+		}
+		of.hasOnlyLabels = !hasSettings
 	}
 	tags, err := s.readTags(ctx, of, o.Tags)
 	if err != nil {

@@ -30,6 +30,8 @@ type subject struct {
 	version      client.Version
 	// name is the object's name, and labels holds the tags and ACL stored with it at upload time.
 	name, labels string
+	// hasOnlyLabels means that a listing has found no setting under root, so none needs to be read.
+	hasOnlyLabels bool
 }
 
 func allSettings(bucket string) string    { return settingPrefix + bucket + "/" }
@@ -38,7 +40,10 @@ func objectSettings(bucket string) string { return allSettings(bucket) + "object
 
 func subjectOf(o client.Object) subject {
 	sum := sha256.Sum256([]byte(o.Name))
-	return subject{o.Bucket, objectSettings(o.Bucket) + hex.EncodeToString(sum[:]) + "/", cmp.Or(o.Origin, o.Version), o.Name, o.Labels}
+	return subject{
+		bucket: o.Bucket, root: objectSettings(o.Bucket) + hex.EncodeToString(sum[:]) + "/", version: cmp.Or(o.Origin, o.Version),
+		name: o.Name, labels: o.Labels,
+	}
 }
 
 func subjectOfBucket(b client.Bucket) subject {
@@ -88,12 +93,15 @@ func (s *Store) read(ctx context.Context, name string, opts ...client.Option) (s
 // readValue returns the effective value of one setting of an object or bucket, or nil. known is false if neither a
 // setting object nor the object's own labels define it.
 func (s *Store) readValue(ctx context.Context, of subject, kind string) (value json.RawMessage, known bool, err error) {
-	setting, _, err := s.read(ctx, of.root+kind)
-	if errors.Is(err, client.ErrNotFound) || err == nil && setting.Version != of.version {
-		value = of.findLabel(kind)
-		return withoutNull(value), value != nil, nil
+	if !of.hasOnlyLabels {
+		setting, _, err := s.read(ctx, of.root+kind)
+		isOfOtherVersion := err == nil && setting.Version != of.version
+		if !isOfOtherVersion && !errors.Is(err, client.ErrNotFound) {
+			return withoutNull(setting.Value), true, err
+		}
 	}
-	return withoutNull(setting.Value), true, err
+	value = of.findLabel(kind)
+	return withoutNull(value), value != nil, nil
 }
 
 // setValue stores a setting, or deletes it if value is nil.
