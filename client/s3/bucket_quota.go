@@ -2,7 +2,6 @@ package s3
 
 import (
 	"errors"
-	"strings"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/protocol"
@@ -26,7 +25,7 @@ func (q *request) checkQuota(bucket, name string, src *content) error {
 			return err
 		}
 	}
-	if !hasQuota || size < minCheckedWaiting || size < minChecked && !strings.EqualFold(q.http.Header.Get("Expect"), "100-continue") {
+	if !hasQuota || size < minCheckedWaiting || size < minChecked && !expectsContinue(q.http) {
 		return nil
 	}
 	if err := q.gateway.client.CheckQuota(q.ctx(), bucket, name, size); errors.Is(err, client.ErrQuotaExceeded) {

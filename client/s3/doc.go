@@ -34,7 +34,7 @@
 // deletes the record. So even with concurrent requests, an upload is either completed or aborted.
 // [Gateway.EndAbandonedUploads] deletes leftover parts. The object keeps the sizes and checksums of its parts
 // (multipart_tablestore.go). During a long completion or copy, the gateway sends whitespace as a keepalive
-// (response_keepalive.go).
+// (response_keepalive.go). During a slow upload, it repeats 100 Continue (response_continue.go).
 //
 // # Imports
 //

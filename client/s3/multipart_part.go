@@ -58,12 +58,25 @@ func (q *request) putPart() error {
 	if err != nil {
 		return err
 	}
+	o, sum, err := q.storePart(name, needed)
+	if err != nil {
+		return err
+	}
+	q.response.Header().Set("Etag", etagOf(o))
+	sum.write(q.response.Header())
+	partChecksum(q.reveal(o), needed).write(q.response.Header())
+	q.response.WriteHeader(http.StatusOK)
+	return nil
+}
+
+// storePart stores the body of the request under name. sum is the checksum that the client has sent, or nil.
+func (q *request) storePart(name string, needed *algorithm) (o client.Object, sum *checksum, err error) {
 	src, err := q.openContent()
 	if err == nil {
 		err = q.checkQuota(StateBucket, name, src)
 	}
 	if err != nil {
-		return err
+		return o, nil, err
 	}
 	var from io.Reader = src
 	var added hash.Hash
@@ -73,8 +86,10 @@ func (q *request) putPart() error {
 	}
 	opts, err := q.reserveBlocks(src.body.Size)
 	if err != nil {
-		return err
+		return o, nil, err
 	}
+	from, stop := q.keepUploading(from)
+	defer stop()
 	from, final := q.encrypt(from, func() (map[string]string, error) {
 		metadata, err := src.metadata()
 		if err == nil && added != nil {
@@ -83,15 +98,8 @@ func (q *request) putPart() error {
 		return metadata, err
 	})
 	opts = append(opts, q.partOptions(src.body.Size)...)
-	o, err := q.gateway.client.Put(q.ctx(), StateBucket, name, from, append(opts, q.inBucket(), client.WithSlowSource(), final)...)
-	if err != nil {
-		return q.explainPartError(err)
-	}
-	q.response.Header().Set("Etag", etagOf(o))
-	src.sum.write(q.response.Header())
-	partChecksum(q.reveal(o), needed).write(q.response.Header())
-	q.response.WriteHeader(http.StatusOK)
-	return nil
+	o, err = q.gateway.client.Put(q.ctx(), StateBucket, name, from, append(opts, q.inBucket(), client.WithSlowSource(), final)...)
+	return o, src.sum, q.explainPartError(err)
 }
 
 // explainPartError returns NoSuchUpload if a part was refused because its multipart upload has ended meanwhile.

@@ -51,7 +51,9 @@ func (q *request) storeObject() (o client.Object, sum *checksum, err error) {
 	opts = append(append(opts, q.storeOptions(at, metadata)...), condition.options...)
 	opts = append(opts, client.WithUserMetadata(metadata), client.WithContentType(h.Get("Content-Type")),
 		client.WithSlowSource(), q.stripeMemory(), client.WithSizeHint(q.storedSize(src.body.Size)))
-	stored, final := q.encrypt(src, src.metadata)
+	kept, stop := q.keepUploading(src)
+	defer stop()
+	stored, final := q.encrypt(kept, src.metadata)
 	o, err = q.gateway.client.Put(q.ctx(), q.bucket, q.name, stored, append(opts, final)...)
 	if err != nil {
 		return o, nil, q.explain(q.ctx(), condition, err)

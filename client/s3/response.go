@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"os"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/internal/logging/load"
@@ -29,7 +28,7 @@ const (
 // beginResponse prepares the connection for a new request.
 func (g *Gateway) beginResponse(w http.ResponseWriter, r *http.Request) *responseWriter {
 	control := http.NewResponseController(w)
-	expects := strings.EqualFold(r.Header.Get("Expect"), "100-continue")
+	expects := expectsContinue(r)
 	if expects || r.ContentLength != 0 {
 		// Clear the write deadline left by the previous request on this connection, because net/http may write 100
 		// Continue before our response sets a new one.
