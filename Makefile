@@ -71,7 +71,7 @@ RELEASE  := ASHLAR_TIER=release $(GO) test $(TAGS) -count=1 -v
 FUZZED    = $(shell git grep -l '^func Fuzz' -- '*_test.go' | xargs -n1 dirname | sort -u)
 
 .PHONY: help build install static dist site demo test ci full search release-check long race lint fmt api rules sim s3-tests mutants torture campaign races product promise \
-	soak scale many powercut codes spec fuzz bench table peers integration outside faults partial links stops operator slips kubernetes browser sign-in screenshots vuln generate clean
+	soak scale many powercut codes spec fuzz bench table peers integration outside faults partial links stops distance operator slips kubernetes browser sign-in screenshots vuln generate clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -241,6 +241,9 @@ links: ## network faults: LINKS (100) drawn from SEED on, SITES (4) at a time; O
 
 stops: ## stop what may stop, while a link is broken: LINKS (100) seeds from SEED on, SITES (4) at a time (root)
 	$(RELEASE) -timeout 0 -run TestPromisesAreKept ./integration/partial -promises.seed $(SEED) -promises.seeds $(LINKS) -partial.at-once $(SITES)
+
+distance: ## one cluster over three distant sites: linearizable histories, round trips, doctor and its page (root)
+	clients=$$(.ci/tools full) && ASHLAR_S3_CLIENTS=$$clients $(FULL) -timeout 1h -parallel $(SITES) ./integration/distance
 
 operator: ## a scripted operator follows `ashlar doctor` after random accidents: INCIDENTS (50) from SEED on in each of DEPLOYMENTS (server,roles), SITES (4) at a time (root)
 	$(RELEASE) -timeout 0 -run TestRandomIncidents ./integration/partial -operator.seed $(SEED) -operator.seeds $(INCIDENTS) \

@@ -15,7 +15,7 @@ import (
 
 // parseHistory builds a history from lines of the form
 //
-//	client call-return verb key [if-absent|if-version=V] [tag=T] [level] -> outcome [T@V ...]
+//	client call-return verb key [if-absent|if-version=V|if-tag=T] [tag=T] [level] -> outcome [T@V ...]
 //
 // A return of * is open. Contents follow from their tags.
 func parseHistory(t *testing.T, text string) []history.Operation {
@@ -42,6 +42,8 @@ func parseHistory(t *testing.T, text string) []history.Operation {
 				o.If.Generation = 1
 			case "if-absent":
 				o.Condition = history.IfAbsent
+			case "if-tag":
+				o.Condition, o.IfTag = history.IfTag, value
 			case "tag":
 				o.Tag = value
 				o.Size, o.Digest = contentOf(value)
@@ -103,6 +105,18 @@ var handMade = []struct{ name, text, broken string }{
 		1 2-9 put a/k tag=y -> done y@6
 		2 3-4 get a/k -> done y@6
 		3 5-8 get a/k -> done x@5`, "a/k: "},
+	{"one of two puts replaces a content", `
+		1 0-1 put a/k tag=x -> done x@5
+		1 2-5 put a/k if-tag=x tag=y -> done y@6
+		2 3-4 put a/k if-tag=x tag=z -> refused`, ""},
+	{"both puts replace one content", `
+		1 0-1 put a/k tag=x -> done x@5
+		1 2-5 put a/k if-tag=x tag=y -> done y@6
+		2 3-4 put a/k if-tag=x tag=z -> done z@7`, "a/k: "},
+	{"a listing from before an overwrite", `
+		1 0-1 put a/k tag=x -> done x@5
+		1 2-3 put a/k tag=y -> done y@6
+		2 4-5 list a/ -> done a/k=x@5`, "a/: "},
 	{"a stale get", `
 		1 0-1 put a/k tag=x -> done x@5
 		1 2-3 put a/k tag=y -> done y@6

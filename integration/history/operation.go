@@ -49,11 +49,12 @@ const (
 // Condition is a precondition.
 type Condition string
 
-// The preconditions; Version is named in Operation.If.
+// The preconditions; the version is named in Operation.If, and the tag in Operation.IfTag.
 const (
 	Always    Condition = ""
 	IfAbsent  Condition = "if-absent"
 	IfVersion Condition = "if-version"
+	IfTag     Condition = "if-tag"
 )
 
 // Open is the return time of an operation that has not ended.
@@ -69,9 +70,10 @@ type Operation struct {
 	Level Level `json:"level,omitempty"`
 	// Key is the object's key, or the prefix of a listing.
 	Key string `json:"key"`
-	// Condition and If are the precondition.
+	// Condition, If and IfTag are the precondition.
 	Condition Condition        `json:"condition,omitempty"`
 	If        protocol.Version `json:"if,omitzero"`
+	IfTag     string           `json:"if_tag,omitempty"`
 	// Tag, Size and Digest describe what a put writes.
 	Tag    string        `json:"tag,omitempty"`
 	Size   int64         `json:"size,omitempty"`

@@ -80,6 +80,8 @@ func (s register) conditionHolds(o *Operation) bool {
 		return !s.present
 	case IfVersion:
 		return s.present && s.version == o.If
+	case IfTag:
+		return s.present && s.tag == o.IfTag
 	}
 	return true
 }

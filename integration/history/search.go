@@ -175,6 +175,9 @@ func (o *Operation) String() string {
 	if o.Condition == IfVersion {
 		text += " " + o.If.String()
 	}
+	if o.Condition == IfTag {
+		text += " " + o.IfTag
+	}
 	if o.Verb == Put {
 		text += " " + o.Tag
 	}

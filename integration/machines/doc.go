@@ -2,6 +2,7 @@
 // each ran on its own machine. The networks are joined by a bridge, so that a test can
 // cut any pair in either direction. A disk can be filled. A Drive can also hang, turn read-only
 // or die, and be the volume of a container. A Resolver can be slow or silent, and a Clock can be wrong.
+// A WAN puts machines at distant sites.
 //
 // It uses Linux namespaces. [Main] runs the test process again inside new network and
 // mount namespaces. The names of the machines' namespaces and the mounts of their disks

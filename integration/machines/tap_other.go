@@ -8,3 +8,5 @@ import (
 )
 
 func openTap(string) (*os.File, error) { return nil, errors.ErrUnsupported }
+
+func openTun(string) (*os.File, error) { return nil, errors.ErrUnsupported }
