@@ -3,6 +3,7 @@ package blockserver
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/ashlar/ashlar/protocol"
@@ -12,6 +13,9 @@ import (
 // respond, it is also the pause between two requests to the others.
 const secondAsk = 100 * time.Millisecond
 
+// maxPatience bounds how much longer the node waits for the first metaserver, because the leader is far away.
+const maxPatience = time.Second
+
 // search finds the leader for one request, which must be idempotent. It asks the metaservers in turn, and those that
 // they name as the leader. An unresponsive metaserver does not block the search: a leader that hangs keeps its
 // connections open, and the others name it until they have elected the next one.
@@ -19,7 +23,10 @@ type search[A any] struct {
 	addrs []string
 	// limit is the timeout of one request. It also bounds how long the search keeps retrying the other metaservers.
 	limit time.Duration
-	ask   func(ctx context.Context, addr string) (A, error)
+	// latency is how long the last successful request took, and may be nil. A search that asked the others sooner would
+	// cancel those requests each time, which closes their connections and has their paths checked.
+	latency *atomic.Int64
+	ask     func(ctx context.Context, addr string) (A, error)
 	// isFinal reports whether an error ends the search. prefer chooses which of two other
 	// errors the search returns.
 	isFinal func(error) bool
@@ -39,12 +46,17 @@ func (s search[A]) run(ctx context.Context) (none A, failed error) {
 		stop
 		response A
 		err      error
+		took     time.Duration
 	}
 	searching, cancel := context.WithCancel(ctx)
 	defer cancel()
 	replies, open := make(chan reply), map[string]bool{}
 	line, begun := s.everybody(), time.Now()
-	hedge := time.NewTimer(secondAsk)
+	patience := secondAsk
+	if s.latency != nil {
+		patience += min(2*time.Duration(s.latency.Load()), maxPatience)
+	}
+	hedge := time.NewTimer(patience)
 	defer hedge.Stop()
 	for {
 		if line = slices.DeleteFunc(line, func(at stop) bool { return open[at.addr] }); len(line) > 0 {
@@ -53,9 +65,10 @@ func (s search[A]) run(ctx context.Context) (none A, failed error) {
 			go func() {
 				one, cancel := context.WithTimeout(searching, s.limit)
 				defer cancel()
+				asked := time.Now()
 				response, err := s.ask(one, at.addr)
 				select {
-				case replies <- reply{at, response, err}:
+				case replies <- reply{at, response, err, time.Since(asked)}:
 				case <-searching.Done():
 				}
 			}()
@@ -63,9 +76,13 @@ func (s search[A]) run(ctx context.Context) (none A, failed error) {
 		if len(open) == 0 {
 			return none, failed
 		}
-		hedge.Reset(secondAsk)
+		hedge.Reset(patience)
+		patience = secondAsk
 		select {
 		case r := <-replies:
+			if r.err == nil && s.latency != nil {
+				s.latency.Store(int64(r.took))
+			}
 			if r.err == nil || s.isFinal(r.err) {
 				return r.response, r.err
 			}

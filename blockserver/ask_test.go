@@ -45,6 +45,28 @@ func TestSearchOutlivesAHangingLeader(t *testing.T) {
 	}
 }
 
+func TestSearchWaitsForADistantLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var atOthers atomic.Int32
+		s := searchAmong([]string{"leader", "a", "b"}, func(_ context.Context, addr string) (string, error) {
+			time.Sleep(4 * secondAsk)
+			if addr == "leader" {
+				return addr, nil
+			}
+			atOthers.Add(1)
+			return "", &protocol.Error{Kind: protocol.NotLeader, Leader: "leader"}
+		})
+		s.latency = new(atomic.Int64)
+		for i := range 3 {
+			got, err := s.run(t.Context())
+			time.Sleep(time.Minute)
+			if others := atOthers.Swap(0); got != "leader" || i > 0 && others > 0 {
+				t.Errorf("search %d has asked %d others, and returns %q, %v", i, others, got, err)
+			}
+		}
+	})
+}
+
 // TestSearchEnds: if all metaservers hang, the search gives up.
 func TestSearchEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -40,7 +40,7 @@ func isNeverFinal(error) bool { return false }
 func (s *Server) askToConfirm(ctx context.Context, client *rpc.Client, id []byte) (confirmation, error) {
 	q := &pb.ConfirmRequest{Id: id, Node: uint32(s.Node())}
 	c, err := search[confirmation]{
-		addrs: s.leaderFirst(), limit: cmp.Or(s.cfg.confirmTimeout, askTimeout), isFinal: isNeverFinal, prefer: preferRefusal,
+		addrs: s.leaderFirst(), latency: &s.leaderLatency, limit: cmp.Or(s.cfg.confirmTimeout, askTimeout), isFinal: isNeverFinal, prefer: preferRefusal,
 		ask: func(ctx context.Context, addr string) (confirmation, error) {
 			c := confirmation{ConfirmAnswer: &pb.ConfirmAnswer{}, leader: addr}
 			err := client.Call(ctx, addr, protocol.PathNodeConfirm, q, c.ConfirmAnswer)

@@ -385,7 +385,7 @@ func (s *Server) askLeader(ctx context.Context, path string, q, response rpc.Mes
 	}
 	empty := proto.CloneOf(response)
 	got, err := search[reply]{
-		addrs: s.leaderFirst(), limit: askTimeout,
+		addrs: s.leaderFirst(), latency: &s.leaderLatency, limit: askTimeout,
 		ask: func(ctx context.Context, addr string) (reply, error) {
 			own := proto.CloneOf(empty)
 			return reply{addr, own}, s.peers.Call(ctx, addr, path, q, own)

@@ -75,8 +75,9 @@ type Server struct {
 	// best is the index of the metaserver that reported the version in newest.
 	best   atomic.Int32
 	asking chan struct{}
-	// responded is the metaserver that has responded to askLeader last.
-	responded atomic.Pointer[string]
+	// responded is the metaserver that has responded to askLeader last, and leaderLatency how long that took.
+	responded     atomic.Pointer[string]
+	leaderLatency atomic.Int64
 	// keys verify passes (access tokens) and authenticate write acknowledgements; nil until the metaservers have
 	// responded to a request for them.
 	keys atomic.Pointer[passKeys]

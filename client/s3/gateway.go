@@ -112,7 +112,7 @@ type Gateway struct {
 	// lanes computes the MD5 of uploads.
 	lanes     *md5lanes.Lanes
 	limiter   *ratelimit.Limiter
-	prober    prober
+	prober    statusProber
 	selfCheck selfCheck
 	// watches is the context of all event streams. EndWatches cancels it.
 	watches    context.Context

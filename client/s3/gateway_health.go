@@ -126,9 +126,9 @@ func (q *request) checkCluster(path string) error {
 	return q.gateway.selfCheck.findFault(ctx, status, q.gateway.probeNode)
 }
 
-// prober lets all health checks share one request to the cluster. They bypass admission control, so their number has no
+// statusProber lets health checks share one request to the cluster. They bypass admission control, so their number has no
 // bound.
-type prober struct {
+type statusProber struct {
 	mu      sync.Mutex
 	running *statusProbe
 }
@@ -141,7 +141,7 @@ type statusProbe struct {
 }
 
 // awaitStatus returns the status of the cluster, or fails when ctx is done. c is nil while there is no client.
-func (p *prober) awaitStatus(ctx context.Context, c *client.Client, check *selfCheck) (*pb.ClusterStatus, error) {
+func (p *statusProber) awaitStatus(ctx context.Context, c *client.Client, check *selfCheck) (*pb.ClusterStatus, error) {
 	if c == nil {
 		return nil, protocol.Errorf(protocol.Unavailable, "the gateway waits for the cluster; `ashlar status` shows why")
 	}
@@ -159,7 +159,7 @@ func (p *prober) awaitStatus(ctx context.Context, c *client.Client, check *selfC
 }
 
 // join returns the running probe, or starts one.
-func (p *prober) join(c *client.Client, check *selfCheck) *statusProbe {
+func (p *statusProber) join(c *client.Client, check *selfCheck) *statusProbe {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.running != nil {

@@ -32,14 +32,17 @@ func TestOnlyAnIdleHealthyGatewaySendsSmallProbes(t *testing.T) {
 			for end := time.Now().Add(total); time.Now().Before(end); time.Sleep(5 * time.Second) {
 				last = check.findFault(t.Context(), status, send)
 				check.noteRequest(&Served{Operation: healthOperation})
+				check.noteRequest(&Served{Operation: "PutObject", Status: 200})
 			}
 			return last
 		}
 		if err := checkFor(3*mtuprobe.IdleEvery - time.Minute); err != nil || padded.Load() != 3 {
-			t.Fatalf("an idle gateway has sent %d padded probes: %v", padded.Load(), err)
+			t.Fatalf("a gateway with a trickle of requests has sent %d padded probes: %v", padded.Load(), err)
 		}
 		losesLargePackets.Store(true)
-		check.noteRequest(&Served{Operation: "GetObject"})
+		for range 10 {
+			check.noteRequest(&Served{Operation: "GetObject", Status: 200})
+		}
 		if checkFor(2*passMemory) == nil {
 			t.Error("a gateway with clients has not noticed the fault at once")
 		}

@@ -3,6 +3,7 @@ package s3
 import (
 	"context"
 	"maps"
+	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/internal/network/mtuprobe"
+	"github.com/ashlar/ashlar/internal/network/prober"
 	"github.com/ashlar/ashlar/internal/s3/sigv4"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -43,12 +45,13 @@ type selfCheck struct {
 	signed atomic.Pointer[time.Time]
 	// passed is when half of the machines of a survey had last responded.
 	passed atomic.Pointer[time.Time]
-	// served is when a request of a client last ended, exact to a second.
-	served atomic.Pointer[time.Time]
+	// busy is when the requests of clients were last more than a trickle, or one has failed, exact to a second.
+	busy atomic.Pointer[time.Time]
 	// paddedSurvey and paddedStatus are when a padded check of that kind last passed.
 	paddedSurvey, paddedStatus atomic.Pointer[time.Time]
 
-	mu sync.Mutex
+	mu    sync.Mutex
+	usage prober.Usage
 	// newest may still run, and finished does not.
 	newest, finished *survey
 }
@@ -74,15 +77,15 @@ func (g *Gateway) probeNode(ctx context.Context, address string) (time.Duration,
 	return theirs.Sub(g.cfg.Now()), err
 }
 
-// needsPadding reports whether a check is to carry large packets. Only an idle gateway whose last padded check has passed
-// sends small ones for a while.
+// needsPadding reports whether a check is to carry large packets. Only a gateway that is not busy, and whose last padded
+// check has passed, sends small ones for a while.
 func (c *selfCheck) needsPadding(passed *atomic.Pointer[time.Time]) bool {
-	return isWithin(c.served.Load(), mtuprobe.IdleEvery) || !isWithin(passed.Load(), mtuprobe.IdleEvery)
+	return isWithin(c.busy.Load(), mtuprobe.IdleEvery) || !isWithin(passed.Load(), mtuprobe.IdleEvery)
 }
 
 func (c *selfCheck) noteRequest(s *Served) {
-	if s.Operation != healthOperation && !isWithin(c.served.Load(), time.Second) {
-		c.served.Store(new(time.Now()))
+	if s.Operation != healthOperation && !isWithin(c.busy.Load(), time.Second) {
+		c.countRequest(s)
 	}
 	switch {
 	case s.Code == "RequestTimeTooSkewed" && !isWithin(c.signed.Load(), signedMemory):
@@ -90,6 +93,15 @@ func (c *selfCheck) noteRequest(s *Served) {
 	case s.Code == "" && s.KeyID != "" && !isWithin(c.signed.Load(), time.Second):
 		c.signed.Store(new(time.Now()))
 		c.skewed.Store(nil)
+	}
+}
+
+func (c *selfCheck) countRequest(s *Served) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	hasFailed := s.Status >= http.StatusInternalServerError || s.Cut != ""
+	if c.usage.Add(1, time.Second, time.Now()) || hasFailed {
+		c.busy.Store(new(time.Now()))
 	}
 }
 

@@ -13,10 +13,16 @@ import (
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
-// withLoad runs fn on the leader, which alone collects the load of the gateways. The linearizable read makes followers
-// redirect the request.
+// withLoad runs fn on the leader, which alone collects the load of the gateways. A linearizable read makes a follower
+// redirect the request. The leader saves that round of calls, because nothing depends on what a deposed one collects.
 func withLoad[A any](ctx context.Context, a *API, fn func(state.Reader) (A, error)) (A, error) {
-	return readAnyway(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, struct{}{}, func(r state.Reader, _ struct{}) (A, error) {
+	level := pb.Level_LEVEL_LINEARIZABLE
+	if a.leadershipAge != nil {
+		if led, _ := a.leadershipAge(); led > 0 {
+			level = pb.Level_LEVEL_STALE
+		}
+	}
+	return readAnyway(ctx, a, level, nil, struct{}{}, func(r state.Reader, _ struct{}) (A, error) {
 		if a.leadershipAge != nil {
 			_, term := a.leadershipAge()
 			a.load.SetTerm(term)

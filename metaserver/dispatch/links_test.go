@@ -78,10 +78,17 @@ func TestIdleNodesAreProbedRarely(t *testing.T) {
 		if got := probes.Swap(0); got != 5 {
 			t.Errorf("%d probes in ten idle minutes", got)
 		}
-		acks.Add(1)
+		for range 20 {
+			acks.Add(1)
+			time.Sleep(30 * time.Second)
+		}
+		if got := probes.Swap(0); got != 5 {
+			t.Errorf("%d probes in ten minutes with a trickle of writes", got)
+		}
+		acks.Add(100)
 		time.Sleep(time.Minute)
 		if got := probes.Load(); got != 6 {
-			t.Errorf("%d probes in the minute after a write", got)
+			t.Errorf("%d probes in the minute after many writes", got)
 		}
 	})
 }

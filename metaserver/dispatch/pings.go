@@ -9,6 +9,7 @@ import (
 	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/internal/network/links"
 	"github.com/ashlar/ashlar/internal/network/mtuprobe"
+	"github.com/ashlar/ashlar/internal/network/prober"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/metaserver/dispatch/nodememory"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -178,8 +179,9 @@ func checkDisks(st *pb.BlockserverStatus) error {
 type sight struct {
 	mu   sync.Mutex
 	seen map[protocol.NodeID]*seen
-	// stored is when a ping last showed that a node had stored a block.
-	stored time.Time
+	// usage counts the copies that the nodes store, and busy is when they were last more than a trickle.
+	usage prober.Usage
+	busy  time.Time
 }
 
 type seen struct {
@@ -225,7 +227,7 @@ func (s *sight) beginPing(n protocol.NodeID, address string, now time.Time) (pro
 	at.address, at.asked = address, now
 	at.pings++
 	every := idleProbeEvery
-	if now.Sub(s.stored) < mtuprobe.IdleEvery {
+	if now.Sub(s.busy) < mtuprobe.IdleEvery {
 		every = probeEvery
 	}
 	return at.pings%every == probeEvery%every || !at.link.IsSteady()
@@ -243,8 +245,8 @@ func (s *sight) endPing(n protocol.NodeID, st *pb.BlockserverStatus, err error, 
 	if err == nil {
 		acks, wasKnown := at.Acks, at.Known
 		at.update(st)
-		if wasKnown && at.Acks != acks {
-			s.stored = now
+		if wasKnown && at.Acks > acks && s.usage.Add(at.Acks-acks, time.Second, now) {
+			s.busy = now
 		}
 		at.samples.add(at.Disks, now)
 		at.intake.add(at.Disks, now)

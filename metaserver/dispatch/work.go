@@ -17,7 +17,7 @@ import (
 // source of a copy may be at fault, or a disk may be slow. So each ping of a suspect also tries what a copy needs, without
 // touching a disk. If that keeps failing, the node counts as unreachable.
 const (
-	// Every probeEvery-th ping is followed by a large probe while blocks are being stored, and every idleProbeEvery-th
+	// Every probeEvery-th ping is followed by a large probe while the nodes are busy, and every idleProbeEvery-th
 	// otherwise. After a failed ping or order, each is.
 	probeEvery     = 5
 	idleProbeEvery = int(mtuprobe.IdleEvery / DefaultPingEvery)

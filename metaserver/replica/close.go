@@ -79,6 +79,7 @@ func (r *Replica) shutDown(ctx context.Context, courtesy bool) error {
 	r.lead.close()
 	// Nothing may write to the folder after Close: it may be moved or deleted.
 	r.watcher.room.measuring.Lock()
+	r.watcher.peers.checks.Close()
 	r.watcher.peers.running.Wait()
 	r.watcher.scrub.running.Lock()
 	return errors.Join(err, r.closeDisk(ctx.Done()))

@@ -107,6 +107,7 @@
 //     entries (package link).
 //   - Raft restores no snapshot at the start, because the durable state is at least as new
 //     as folder.go demands.
+//   - An idle leader sends three heartbeats per Pace, and hardly any other call (quiet.go).
 //   - NotifyCh is always drained.
 //   - Pre-vote stays on.
 //   - The only voter of a group begins its first election at once, and later ones when it has

@@ -20,6 +20,8 @@ type followers struct {
 	mu      sync.Mutex
 	term    uint64
 	members map[raft.ServerID]*catchup.Member
+	// calls outlasts a term, because a call may.
+	calls map[raft.ServerID]*calls
 }
 
 // updateFollower calls change, unless this member has led in a later term since.
@@ -75,15 +77,20 @@ func (t trackedTransport) AppendEntries(
 	id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
 	var err error
-	if t.r.knowsAlready(id, req) {
-		*resp = raft.AppendEntriesResponse{Term: req.Term, LastLog: req.PrevLogEntry, Success: true}
-	} else {
-		err = t.Transport.AppendEntries(id, target, req, resp)
+	agreement := raft.AppendEntriesResponse{Term: req.Term, LastLog: req.PrevLogEntry, Success: true}
+	switch {
+	case t.r.knowsAlready(id, req):
+		*resp = agreement
+	case t.r.isRepetition(id, req):
+		*resp = agreement
+		return nil
+	default:
+		err = t.send(id, target, req, resp)
 	}
-	isHeartbeat := req.PrevLogEntry == 0 && len(req.Entries) == 0
+	isHeartbeat := isHeartbeat(req)
 	for isHeartbeat && err != nil && t.r.awaitNextHeartbeat(id, req.Term) {
 		t.r.updateFollower(req.Term, id, (*catchup.Member).ResetSpeed)
-		err = t.Transport.AppendEntries(id, target, req, resp)
+		err = t.send(id, target, req, resp)
 	}
 	last, _ := t.r.logs.LastIndex()
 	t.r.updateFollower(req.Term, id, func(m *catchup.Member) {

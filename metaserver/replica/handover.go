@@ -102,7 +102,7 @@ func (r *Replica) describeVoters(own link.Room, others map[string]peer) successi
 			IsCutOff: said.Readiness == link.CutOff, ReachesAll: said.ReachesAll,
 		}
 	}
-	self := describe(r.id, link.Report{Room: own, Links: listOwnLinks(others)})
+	self := describe(r.id, link.Report{Room: own, Links: r.watcher.peers.checks.Entries()})
 	refusal, resting := r.watcher.handovers.state()
 	self.IsHeard, self.IsRefusing, self.IsResting = true, refusal != "", resting
 	group := succession.Group{self}

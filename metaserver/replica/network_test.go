@@ -15,6 +15,7 @@ type network struct {
 	names map[string]string // the member at each address
 	cuts  map[[2]string]bool
 	conns map[*wire]bool
+	dials map[[2]string]int
 	// narrow has the ports and members to and from which large writes are lost.
 	narrow sync.Map
 	gates  map[[2]string]chan struct{} // by from and to: answers to from wait until the channel is closed
@@ -33,7 +34,10 @@ type wire struct {
 }
 
 func newNetwork() *network {
-	return &network{names: map[string]string{}, cuts: map[[2]string]bool{}, conns: map[*wire]bool{}, gates: map[[2]string]chan struct{}{}}
+	return &network{
+		names: map[string]string{}, cuts: map[[2]string]bool{}, conns: map[*wire]bool{}, gates: map[[2]string]chan struct{}{},
+		dials: map[[2]string]int{},
+	}
 }
 
 func (n *network) nameAddress(address, member string) {
@@ -49,6 +53,7 @@ func (n *network) dialer(from string) func(context.Context, string) (net.Conn, e
 		n.mu.Lock()
 		to := n.names[address]
 		cut := n.cuts[[2]string{from, to}]
+		n.dials[[2]string{from, to}]++
 		n.mu.Unlock()
 		if cut {
 			return nil, errCut

@@ -2,10 +2,8 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -13,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/network/links"
+	"github.com/ashlar/ashlar/internal/network/prober"
 	"github.com/ashlar/ashlar/metaserver/internal/succession"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -23,8 +22,8 @@ import (
 // Each member keeps a table of the others (docs/internals/liveness.md). It fills the table in two ways:
 //
 //   - Once per Pace, it asks each member for its report, on a connection that it keeps.
-//   - A voter checks whether it can make new connections to the other voters, and whether large packets pass. A check
-//     costs as much as 200 reports, so an idle group makes it seldom.
+//   - A voter checks whether it can make new connections to the other voters, and whether large packets pass. A thorough
+//     check costs as much as 250 reports, so a group that is idle, or has a trickle of writes, makes only routine ones.
 //
 // A report has the results of its sender's checks. So each member knows all links, in both directions.
 const (
@@ -33,7 +32,7 @@ const (
 	// A member that has missed absentPolls reports in a row is of no use to the group.
 	absentPolls = 3
 	// Links are checked every idleCheckEvery times Pace, or every succession.CheckEvery for alertFor after the log has grown
-	// or anything has failed.
+	// quickly or anything has failed.
 	idleCheckEvery = 60
 	alertFor       = 2 * succession.CheckEvery
 )
@@ -41,11 +40,14 @@ const (
 // peers is the table of the other members.
 type peers struct {
 	running sync.WaitGroup
+	// checks has the links to the other voters, by id.
+	checks *prober.Prober
 
 	mu sync.Mutex
 	of map[string]*peer
-	// alerted is when the log has last grown, or a link was last in doubt. lastLog is the log's last entry then.
+	// alerted is when the group was last busy, or a link in doubt. usage has counted the log's entries up to lastLog.
 	alerted time.Time
+	usage   prober.Usage
 	lastLog uint64
 	// yields is set while this member is cut off.
 	yields bool
@@ -65,29 +67,12 @@ type peer struct {
 	// answered is Contact.Answered. failingSince is when the calls began to fail, by the monotonic clock.
 	answered, failingSince time.Time
 
-	// check has the results of the checks, which have been in doubt since checkSince.
-	check      links.Entry
-	checkSince time.Time
-
-	asking, checking task
+	// isAsked is set while a request is open. The last began at askedAt.
+	isAsked bool
+	askedAt time.Time
 }
 
 func (p peer) isHeard() bool { return !p.heardAt.IsZero() && p.missed < absentPolls }
-
-// task is work that is repeated, but never runs twice at once.
-type task struct {
-	began  time.Time
-	isBusy bool
-}
-
-// begin reports whether the task is due, and then marks it as busy.
-func (t *task) begin(every time.Duration) bool {
-	if t.isBusy || time.Since(t.began) < every {
-		return false
-	}
-	*t = task{began: time.Now(), isBusy: true}
-	return true
-}
 
 func (t *peers) copyAll() map[string]peer {
 	t.mu.Lock()
@@ -99,47 +84,35 @@ func (t *peers) copyAll() map[string]peer {
 	return all
 }
 
-// listOwnLinks returns the links of this member that it reports.
-func listOwnLinks(all map[string]peer) (entries []links.Entry) {
-	for _, p := range all {
-		if !p.checkSince.IsZero() {
-			p.check.Age = time.Since(p.checkSince)
-			entries = append(entries, p.check)
-		}
-	}
-	slices.SortFunc(entries, func(a, b links.Entry) int { return strings.Compare(a.Peer, b.Peer) })
-	return entries
-}
-
 // watchPeers begins the requests and checks that are due, and publishes the results of earlier ones.
 func (r *Replica) watchPeers() {
 	if r.checkServing() != nil {
 		return
 	}
 	t, servers := &r.watcher.peers, r.servers()
-	all := t.copyAll()
-	r.layer.SetLinks(listOwnLinks(all))
-	yields := r.describeVoters(link.Room{}, all).YieldsElection()
-	isVoter := suffrageOf(servers, r.id) == raft.Voter
-	checked := slices.DeleteFunc(votersOf(servers), func(s raft.Server) bool { return !isVoter || r.cfg.elector.runs(string(s.ID)) })
+	inDoubt := t.checks.Entries()
+	r.layer.SetLinks(inDoubt)
+	yields := r.describeVoters(link.Room{}, t.copyAll()).YieldsElection()
+	var checked []string
+	for _, s := range votersOf(servers) {
+		if id := string(s.ID); id != r.id && suffrageOf(servers, r.id) == raft.Voter && !r.cfg.elector.runs(id) {
+			checked = append(checked, id)
+		}
+	}
+	t.checks.Keep(checked, r.checkPeer)
+	hasDoubts := len(inDoubt) > 0 || r.followers.isAnyCallLate(r.cfg.Pace)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r.noteYielding(yields)
 	r.updateMembers(servers)
-	checkEvery := r.chooseCheckInterval()
-	for _, s := range servers {
-		id := string(s.ID)
-		p := t.of[id]
-		if p == nil {
-			continue
-		}
-		if p.asking.begin(r.cfg.Pace - r.lead.poll/2) { // The watcher's ticks are not exact.
+	if r.updateAlert(hasDoubts) {
+		t.checks.SuspectAll()
+	}
+	for id, p := range t.of {
+		isDue := time.Since(p.askedAt) >= r.cfg.Pace-r.lead.poll/2 // The watcher's ticks are not exact.
+		if isDue && !p.isAsked {
+			p.isAsked, p.askedAt = true, time.Now()
 			t.running.Go(func() { r.askPeer(id, p) })
-		}
-		if !hasServer(checked, id) {
-			p.check, p.checkSince = links.Entry{}, time.Time{}
-		} else if p.checking.begin(checkEvery) {
-			t.running.Go(func() { r.checkPeer(id, p) })
 		}
 	}
 }
@@ -173,21 +146,19 @@ func (r *Replica) updateMembers(servers []raft.Server) {
 	}
 }
 
-// chooseCheckInterval needs the lock of the table.
-func (r *Replica) chooseCheckInterval() time.Duration {
+// updateAlert reports whether the links need frequent and thorough checks. It needs the lock of the table.
+func (r *Replica) updateAlert(hasDoubts bool) bool {
 	t, last := &r.watcher.peers, r.raftNode().LastIndex()
-	isAlert := last != t.lastLog
+	isAlert := t.usage.Add(last-min(t.lastLog, last), r.cfg.Pace, time.Now()) || hasDoubts
+	t.lastLog = last
 	for _, p := range t.of {
 		reportsDoubt := p.isHeard() && len(p.Links) > 0
-		isAlert = isAlert || reportsDoubt || p.calls.HasFailed() || !p.checkSince.IsZero()
+		isAlert = isAlert || reportsDoubt || p.calls.HasFailed()
 	}
 	if isAlert {
-		t.alerted, t.lastLog = time.Now(), last
+		t.alerted = time.Now()
 	}
-	if time.Since(t.alerted) < alertFor*r.cfg.Pace {
-		return succession.CheckEvery * r.cfg.Pace
-	}
-	return idleCheckEvery * r.cfg.Pace
+	return time.Since(t.alerted) < alertFor*r.cfg.Pace
 }
 
 // SuspectLinks makes an idle member check its links soon.
@@ -219,13 +190,13 @@ func (r *Replica) askPeer(id string, p *peer) {
 	t := &r.watcher.peers
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	p.asking.isBusy = false
+	p.isAsked = false
 	p.missed++
 	if isHeard {
 		p.Report, p.heardAt, p.missed = report, time.Now(), 0
 	}
-	if err == nil && p.callErr != nil && p.check.HasFailed() {
-		p.checking.began = time.Time{} // The member has returned, and its link must not be reported as broken for long.
+	if err == nil && p.callErr != nil {
+		t.checks.Retry(id) // The member has returned, and its link must not be reported as broken for long.
 	}
 	if err == nil {
 		p.answered = r.cfg.Now()
@@ -235,29 +206,21 @@ func (r *Replica) askPeer(id string, p *peer) {
 	p.calls, p.calledAt, p.callErr = p.calls.Record(advice.ReasonOf(err)), began, err
 }
 
-func (r *Replica) checkPeer(id string, p *peer) {
-	err := r.layer.CheckBothWays(context.Background(), id)
-	t := &r.watcher.peers
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	p.checking.isBusy = false
-	p.check.Row = p.check.Record(advice.ReasonOf(err))
-	if failure, ok := errors.AsType[*links.PortError](err); ok {
-		p.check.Peer, p.check.Address = id, failure.Address
-		if p.checkSince.IsZero() {
-			p.checkSince = time.Now()
-		}
-	} else if p.check.IsSteady() {
-		p.checkSince = time.Time{}
+// checkPeer is a prober.Probe. A release before 0.8 reports no links, so it cannot share the work of routine checks.
+func (r *Replica) checkPeer(ctx context.Context, id string, isThorough bool) error {
+	if isThorough || !r.watcher.peers.copyAll()[id].HasLinks {
+		return r.layer.CheckBothWays(ctx, id)
 	}
+	return r.layer.CheckRoutinely(ctx, id)
 }
 
 // checkStalls returns advice.ErrStalled if the checks of a voter's Raft port keep stalling.
 func (r *Replica) checkStalls(id string) error {
-	check := r.watcher.peers.copyAll()[id].check
-	keepsStalling := check.Reason == pb.Link_STALLED && check.Streak >= links.LastingAfter
-	if keepsStalling && slices.Contains(r.AddressesOf(id), check.Address) {
-		return advice.ErrStalled
+	for _, check := range r.watcher.peers.checks.Entries() {
+		keepsStalling := check.Reason == pb.Link_STALLED && check.Streak >= links.LastingAfter
+		if check.Peer == id && keepsStalling && slices.Contains(r.AddressesOf(id), check.Address) {
+			return advice.ErrStalled
+		}
 	}
 	return nil
 }
@@ -296,9 +259,8 @@ func (r *Replica) BadLinks() map[string][]*pb.Link {
 			}
 		}
 	}
-	all := r.watcher.peers.copyAll()
-	add(r.id, listOwnLinks(all))
-	for id, p := range all {
+	add(r.id, r.watcher.peers.checks.Entries())
+	for id, p := range r.watcher.peers.copyAll() {
 		if p.isHeard() {
 			add(id, p.Links)
 		}

@@ -64,6 +64,12 @@ func (n *network) block(from, to string) {
 	n.cuts[[2]string{from, to}] = true
 }
 
+func (n *network) countDials(from, to string) int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.dials[[2]string{from, to}]
+}
+
 func (g *group) awaitReadiness(m *member, want link.Readiness) {
 	g.t.Helper()
 	wait.Until(g.t, "the leader knows whether "+m.name+" can lead", func() bool { return g.leader().said(m) == want })
@@ -79,10 +85,10 @@ func (m *member) changePeer(id string, change func(*peer)) {
 // awaitChecks waits until m has begun that many more checks of its link to another voter.
 func (m *member) awaitChecks(of string, count int) {
 	for range count {
-		before := m.watcher.peers.copyAll()[of].checking.began
+		before := m.g.net.countDials(m.name, of+" admin")
 		wait.Until(m.g.t, m.name+" checks its link", func() bool {
 			m.SuspectLinks()
-			return m.watcher.peers.copyAll()[of].checking.began.After(before)
+			return m.g.net.countDials(m.name, of+" admin") > before
 		})
 	}
 }
@@ -321,7 +327,7 @@ func TestLinksAreCheckedSeldomWhileNothingHappens(t *testing.T) {
 			table.mu.Lock()
 			defer table.mu.Unlock()
 			before = table.alerted
-			return m.chooseCheckInterval() == idleCheckEvery*m.cfg.Pace
+			return !m.updateAlert(false)
 		})
 		do()
 		return wait.For(func() bool {
@@ -330,8 +336,13 @@ func TestLinksAreCheckedSeldomWhileNothingHappens(t *testing.T) {
 			return table.alerted.After(before)
 		})
 	}
-	if !wakes(func() { g.put("key", "value") }) {
-		t.Error("it rests while the log grows")
+	writeQuickly := func() {
+		for range 50 {
+			g.put("key", "value")
+		}
+	}
+	if !wakes(writeQuickly) {
+		t.Error("it rests while the log grows quickly")
 	}
 	if !wakes(func() { g.net.block("m2", "m0 admin") }) {
 		t.Error("it rests while another member reports a bad link")

@@ -13,7 +13,9 @@ import (
 
 	"github.com/ashlar/ashlar/internal/disk/durablefile"
 	"github.com/ashlar/ashlar/internal/health/metadamage"
+	"github.com/ashlar/ashlar/internal/network/prober"
 	"github.com/ashlar/ashlar/internal/security/securerandom"
+	"github.com/ashlar/ashlar/metaserver/internal/succession"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/metaserver/replica/logstore"
 	"github.com/ashlar/ashlar/metaserver/replica/snapshots"
@@ -72,6 +74,7 @@ func Open(cfg Config) (*Replica, error) {
 	if err := r.openDisk(); err != nil {
 		return nil, errors.Join(err, r.closeDisk(nil), cfg.Listener.Close())
 	}
+	r.watcher.peers.checks = prober.New(context.Background(), succession.CheckEvery*cfg.Pace, idleCheckEvery*cfg.Pace)
 	cfg.elector.countPort(r.id, 1)
 	if err := r.startPortAndRaft(); err != nil {
 		defer cfg.elector.countPort(r.id, -1)

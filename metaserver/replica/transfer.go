@@ -82,6 +82,7 @@ func (r *Replica) handOverToAny(ctx context.Context, isLeftOut func(id string) b
 // next attempt can block for ever (https://github.com/hashicorp/raft/issues/696).
 func (r *Replica) handOver(ctx context.Context, limit time.Duration, listCandidates func() ([]raft.Server, error)) error {
 	began := time.Now()
+	r.followers.forgetConfirmations()
 	for {
 		if !r.lead.now.Load().Leader || r.raftNode().State() != raft.Leader {
 			return errNotLeader()

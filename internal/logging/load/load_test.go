@@ -199,13 +199,34 @@ func TestMissingGateways(t *testing.T) {
 	})
 }
 
+func TestAnIdleGatewayReportsSeldomAndIsNotMissed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &bed{T: t}
+		g := b.start("a")
+		const seconds = 30
+		for range seconds {
+			advance(reportEvery)
+			if sum, _ := b.leader.Sum(&pb.LoadRequest{}, time.Now()); sum.Sources.Gateways[0].State != pb.GatewayLoad_REPORTING {
+				b.Fatal(sum.Sources)
+			}
+		}
+		g.serve(Labels{}, Result{Status: 200})
+		advance(reportEvery)
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		if want := uint64(1 + seconds*reportEvery/idleReportEvery + 1); g.sequence != want {
+			b.Errorf("%d reports, want %d", g.sequence, want)
+		}
+	})
+}
+
 func TestEveryLineIsDeliveredOrCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &bed{T: t}
 		g, all, rare := b.start("a"), &pb.TraceRequest{}, &pb.TraceRequest{Filter: &pb.TraceFilter{Errors: true}}
 		b.fetch(all)
 		b.fetch(rare)
-		advance(reportEvery)
+		advance(idleReportEvery)
 		const rounds, each = 30, 100
 		for round := range rounds {
 			g.isCutOff.Store(round == 3)

@@ -137,6 +137,13 @@ func (r *Recorder) addLine(t *recordedTrace, line *pb.TraceLine, limit int) {
 	t.batch.Lines, t.size = append(t.batch.Lines, line), t.size+size
 }
 
+// isIdle reports whether a report would be empty.
+func (r *Recorder) isIdle() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.tables[pb.LoadRow_TOTAL]) == 0 && len(r.running) == 0 && len(r.traces) == 0
+}
+
 // takeReport returns the queued trace lines, and the counts if they cover reportEvery.
 func (r *Recorder) takeReport(now time.Time) *pb.LoadReportRequest {
 	var counted tables

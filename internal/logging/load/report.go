@@ -13,6 +13,8 @@ import (
 const (
 	// reportEvery is the interval between a gateway's counts.
 	reportEvery = time.Second
+	// idleReportEvery is the interval while it has nothing to count. It is shorter than Window, and delays the start of a trace.
+	idleReportEvery = 3 * reportEvery
 	// TraceEvery is the interval at which trace lines are sent to the leader, and should be fetched from it.
 	TraceEvery    = reportEvery / 4
 	reportTimeout = 4 * time.Second
@@ -31,7 +33,11 @@ type Send func(context.Context, *pb.LoadReportRequest) (*pb.LoadReportAnswer, er
 func (r *Recorder) Report(ctx context.Context, send Send, logger *slog.Logger) {
 	var refusedPause time.Duration
 	var peers, formerPeers *pb.GatewayPeers
+	var delivered time.Time
 	for pause := time.Duration(0); sleep.For(ctx, pause); {
+		if time.Since(delivered) < idleReportEvery && formerPeers == nil && r.isIdle() {
+			continue
+		}
 		report := r.takeReport(time.Now())
 		report.FormerPeers = formerPeers
 		timed, cancel := context.WithTimeout(ctx, reportTimeout)
@@ -40,6 +46,7 @@ func (r *Recorder) Report(ctx context.Context, send Send, logger *slog.Logger) {
 		pause = reportEvery
 		switch kind := protocol.KindOf(err); {
 		case err == nil:
+			delivered = time.Now()
 			if formerPeers = nil; resp.Peers != nil {
 				if resp.Peers.Term != peers.GetTerm() {
 					formerPeers = peers

@@ -25,7 +25,7 @@ const (
 	// suspectFor is how long a link is probed after the last suspicion. Its peer may have been removed.
 	suspectFor = 10 * time.Minute
 	// thoroughEvery is the longest time between two thorough probes of a kept link.
-	thoroughEvery = 10 * time.Minute
+	thoroughEvery = 30 * time.Minute
 )
 
 // Probe tests the link to a peer. advice.ReasonOf classifies its error, and a links.PortError names the port.

@@ -40,6 +40,16 @@ var errNoCalls = errors.New("no call of that metaserver arrives here")
 // pass both ways. It wraps advice.ErrStalled if a connection was made and then timed out, and advice.ErrLate if the link is
 // only slow. The member's Report says whether it can connect to this one.
 func (l *Layer) CheckBothWays(ctx context.Context, id string) error {
+	return l.checkPorts(ctx, id, true, true)
+}
+
+// CheckRoutinely is CheckBothWays with fewer large packets. An echo tests both directions, so only one of the two members
+// asks for it. The client port gets no padding if it has TLS, because the handshake fills packets of the usual size.
+func (l *Layer) CheckRoutinely(ctx context.Context, id string) error {
+	return l.checkPorts(ctx, id, l.cfg.ID < id, l.cfg.Trust == nil)
+}
+
+func (l *Layer) checkPorts(ctx context.Context, id string, wantsEcho, wantsPadding bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(l.life, cancel)()
@@ -55,9 +65,9 @@ func (l *Layer) CheckBothWays(ctx context.Context, id string) error {
 			var err error
 			switch i {
 			case raftPort:
-				err = l.checkRaftPort(ctx, id)
+				err = l.checkRaftPort(ctx, id, wantsEcho)
 			case clientPort:
-				err = l.checkClientPort(ctx, address)
+				err = l.checkClientPort(ctx, address, wantsPadding)
 			default:
 				err = l.checkOpen(address, stepTimeout)
 			}
@@ -73,7 +83,7 @@ func (l *Layer) CheckBothWays(ctx context.Context, id string) error {
 	return cmp.Or(results...)
 }
 
-func (l *Layer) checkRaftPort(ctx context.Context, id string) error {
+func (l *Layer) checkRaftPort(ctx context.Context, id string, wantsEcho bool) error {
 	dialing, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	c, err := l.dialMember(dialing, "", id, RoleProcess)
@@ -83,6 +93,9 @@ func (l *Layer) checkRaftPort(ctx context.Context, id string) error {
 		return err
 	}
 	defer c.Close()
+	if !wantsEcho {
+		return nil
+	}
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
 	began := time.Now()
 	switch err := requestEcho(c); {
@@ -138,7 +151,7 @@ func (l *Layer) serveEcho(c *conn) {
 }
 
 // checkClientPort passes a port that closes the connection, because a client with too many connections can cause that.
-func (l *Layer) checkClientPort(ctx context.Context, addr string) error {
+func (l *Layer) checkClientPort(ctx context.Context, addr string, wantsPadding bool) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	var unconnected error
@@ -147,8 +160,10 @@ func (l *Layer) checkClientPort(ctx context.Context, addr string) error {
 		unconnected = err
 		return c, err
 	})
-	if err == nil {
+	if err == nil && wantsPadding {
 		_ = mtuprobe.Send(ctx, c)
+	} else if err == nil {
+		_ = c.Close()
 	}
 	if unconnected == nil && ctx.Err() != nil {
 		return advice.ErrStalled

@@ -258,7 +258,8 @@ func (t *Transport) handleHeartbeat(rpc raft.RPC) {
 		}
 		return
 	}
-	rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: t.header, Term: req.Term, Success: true}, nil)
+	// The leader knows whom it has called, so the response names nobody.
+	rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: req.Term, Success: true}, nil)
 	select {
 	case t.heard <- raft.RPC{Command: req, RespChan: make(chan raft.RPCResponse, 1)}:
 	default:

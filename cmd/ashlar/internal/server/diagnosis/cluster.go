@@ -41,7 +41,7 @@ func ReadCluster[T any](ctx context.Context, c *client.Client, read func(context
 		asking, cancel := pathcheck.WithTimeout(ctx, LeaderWait, roundTripsOfReading, c.Metaservers()...)
 		defer cancel()
 		r.Status, r.Err = c.Status(asking, opts...)
-		if r.Err == nil && !stale {
+		if r.Err == nil && !stale && mtuprobe.WantsPadding(ctx) {
 			r.Err = c.Ask(asking, protocol.PathClusterStatus, &pb.ClusterStatusRequest{Padding: make([]byte, mtuprobe.Size)}, new(pb.ClusterStatus))
 		}
 		if r.Err == nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/cluster/decommission"
+	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/metaserver"
@@ -19,6 +20,9 @@ import (
 const (
 	// reconcileEvery is the interval between rounds of reconciliation, and startingEvery the interval during startup.
 	reconcileEvery, startingEvery = 3 * time.Second, 40 * time.Millisecond
+	// calmReconcileEvery is the interval while nothing changes in a cluster of several machines. Each round fetches the
+	// status from the leader, which may be at another site.
+	calmReconcileEvery = 5 * reconcileEvery
 	// startTimeout bounds how long S3 clients are kept waiting for a local server that fails to start.
 	// firstStartTimeout is longer, because a new cluster has no clients yet.
 	startTimeout, firstStartTimeout = 10 * time.Second, 2 * time.Minute
@@ -65,6 +69,29 @@ func (m *Machine) keepUp(ctx context.Context) {
 			pause = sleep.UntilTick(pause)
 		}
 		if !sleep.For(ctx, pause) {
+			return
+		}
+		if started && err == nil && !m.isOnlyMachine(status) {
+			m.awaitChange(ctx, status)
+		}
+	}
+}
+
+// awaitChange waits while this machine's own metaserver shows that another round would find the same status.
+func (m *Machine) awaitChange(ctx context.Context, status *pb.ClusterStatus) {
+	isUnreachable := func(n *pb.BlockNode) bool {
+		return !n.GetReachable() && n.GetState() != pb.NodeState_NODE_STATE_REMOVED
+	}
+	if slices.ContainsFunc(status.GetMembers(), (*pb.MetaMember).GetSilent) || slices.ContainsFunc(status.GetNodes(), isUnreachable) {
+		return
+	}
+	isUnchanged := func() bool {
+		group := m.FindGroup()
+		isLed := group != nil && group.LeaderID != "" && group.Term == status.GetTerm()
+		return isLed && group.Version == pbversion.From(status.GetVersion()) && !m.ReadState().HasTrouble
+	}
+	for waited := reconcileEvery; waited < calmReconcileEvery && isUnchanged(); waited += reconcileEvery {
+		if !sleep.For(ctx, reconcileEvery) {
 			return
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/internal/health/advice"
+	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -21,6 +22,8 @@ const (
 	repeatEvery = time.Minute
 	// diagnoseRoleEvery is the pause between two diagnoses of a single role, which has no such signs.
 	diagnoseRoleEvery = 30 * time.Second
+	// padEvery is the pause between two diagnoses with large packets while all is well. Distant sites pay for those.
+	padEvery = 10 * time.Minute
 	// normalElection is how long the lack of a leader is no sign of trouble.
 	normalElection = 5 * time.Second
 )
@@ -28,6 +31,7 @@ const (
 // KeepLogging logs the causes of trouble with their steps, until ctx is done. It may then still wait for a disk.
 func (m *Monitor) KeepLogging(ctx context.Context) {
 	var logged map[string]time.Time
+	var lastPadded time.Time
 	lastLed := time.Now()
 	lastDiagnosed := time.Now().Add(-diagnoseEvery)
 	for sleep.ToTick(ctx, lookEvery) {
@@ -47,7 +51,13 @@ func (m *Monitor) KeepLogging(ctx context.Context) {
 		if state.IsSettingUp || time.Since(lastDiagnosed) < pause {
 			continue
 		}
-		facts := m.collectAfter(ctx, m.read(ctx, false))
+		reading := ctx
+		if isWell := pause != diagnoseEvery && len(logged) == 0; isWell && time.Since(lastPadded) < padEvery {
+			reading = mtuprobe.WithoutPadding(ctx)
+		} else {
+			lastPadded = time.Now()
+		}
+		facts := m.collectAfter(ctx, m.read(reading, false))
 		if ctx.Err() != nil {
 			return
 		}
