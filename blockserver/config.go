@@ -66,6 +66,8 @@ type Config struct {
 	Token string
 	// Zone is the node's failure zone, which placement considers. It may be empty.
 	Zone string
+	// Machine is the name of the machine, if it also runs metaservers with that label. It may be empty.
+	Machine string
 	// Data are the node's disks.
 	Data []store.Dir
 	// Format: every empty folder in Data becomes a new disk, even while a disk of the node

@@ -298,7 +298,7 @@ func isStaleStart(err error) bool { return protocol.KindOf(err) == protocol.Stal
 func (s *Server) newRegisterRequest() *pb.RegisterRequest {
 	identity := s.store.Identity()
 	q := &pb.RegisterRequest{
-		Identity: identity[:], Address: s.cfg.Advertise, Zone: s.cfg.Zone,
+		Identity: identity[:], Address: s.cfg.Advertise, Zone: s.cfg.Zone, Machine: s.cfg.Machine,
 		HighestSeen: pbversion.To(s.store.HighestSeen()), Start: securerandom.IDBytes(), FirstLock: s.firstLock(),
 		Encryption: s.weakestEncryption(),
 	}

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/replica"
@@ -41,6 +42,18 @@ func (s *Server) self() admin.Member {
 		FeatureLevel:  s.announcedLevel.Load(),
 		Machine:       s.cfg.Machine,
 	}
+}
+
+// zoneToAnnounce returns "" until the feature level has zones of metaservers, because an older leader refuses the field.
+func (s *Server) zoneToAnnounce() string {
+	if s.cfg.Zone == "" {
+		return ""
+	}
+	row, err := readStale(s.replica, state.ClusterRow)
+	if err != nil || row.GetSettings().GetFeatureLevel() < topology.NamesLevel {
+		return ""
+	}
+	return s.cfg.Zone
 }
 
 // memberRows reads the member rows of this replica's state.

@@ -7,6 +7,7 @@ import (
 	"net"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/ashlar/ashlar/internal/network/connpair"
 	"github.com/ashlar/ashlar/internal/security/atrest"
@@ -61,6 +62,9 @@ type Config struct {
 	// the leader decides whether it votes or retires (see Wanted). Without it, the server always
 	// votes, and counts as a machine of its own.
 	Machine string
+	// Zone is the failure domain of this server, named as the blockservers name theirs. It tells whether the cluster
+	// survives the loss of a zone. If it is empty, the server is in the zone of the blockservers on its machine.
+	Zone string
 	// OwnAuthority makes a new cluster create its certificate authority even if all ports are on
 	// loopback. So the cluster can move to other addresses later.
 	OwnAuthority bool
@@ -193,6 +197,9 @@ func (cfg Config) withDefaults() (Config, error) {
 	}
 	if err := state.ValidateMachine(cfg.Machine); err != nil {
 		return cfg, err
+	}
+	if len(cfg.Zone) > protocol.MaxZoneLength || !utf8.ValidString(cfg.Zone) {
+		return cfg, protocol.Errorf(protocol.InvalidArgument, "--zone must be at most %d bytes of UTF-8, not %s", protocol.MaxZoneLength, protocol.Quote(cfg.Zone))
 	}
 	cfg.Redundancy = cmp.Or(cfg.Redundancy, protocol.DefaultRedundancy)
 	cfg.Quorum = cmp.Or(cfg.Quorum, min(protocol.DefaultQuorum, cfg.Redundancy))

@@ -164,10 +164,10 @@ func (s *Server) requireEncryptionAtFounding(ctx context.Context) error {
 	return s.proposeCommand(ctx, &record.Command{Body: &record.Command_RequireEncryption{RequireEncryption: &record.RequireEncryption{}}})
 }
 
-// member returns s.self() with the folder's encryption state and the access flags added.
+// member returns s.self() with the folder's encryption state, the access flags and the zone added.
 func (s *Server) member() admin.Member {
 	m := s.self()
-	m.AccessFlags = s.accessFlagsToAnnounce()
+	m.AccessFlags, m.Zone = s.accessFlagsToAnnounce(), s.zoneToAnnounce()
 	m.Encryption, m.RootKeyOnDisk = s.cfg.encryption, s.cfg.rootKeyOnDisk
 	if public := s.cfg.folder.Recovery(); len(public) > 0 {
 		m.RecoveryKey = sealed.NameOf(public)

@@ -11,6 +11,7 @@ import (
 	"github.com/valyala/fasthttp"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -27,8 +28,9 @@ const (
 )
 
 // FindNewestBackup returns the newest manifest on the blockservers, each of which gets that of each backup. It needs no
-// leader. It does not ask the nodes for which skip is true. silent has the others whose manifests it could not read.
-func (s *Server) FindNewestBackup(ctx context.Context, skip func(node uint32, zone string) bool) (newest protocol.Manifest, silent []uint32, err error) {
+// leader. It does not ask the nodes for which skip is true. skip gets a node's zone if it has registered no
+// machine. silent has the others whose manifests it could not read.
+func (s *Server) FindNewestBackup(ctx context.Context, skip func(node uint32, machine string) bool) (newest protocol.Manifest, silent []uint32, err error) {
 	nodes, err := readStale(s.replica, state.Nodes)
 	if err != nil {
 		return newest, nil, err
@@ -38,7 +40,7 @@ func (s *Server) FindNewestBackup(ctx context.Context, skip func(node uint32, zo
 }
 
 func askNewestBackups(
-	ctx context.Context, cluster protocol.ID, certificate *trust.Source, nodes []*record.Node, skip func(node uint32, zone string) bool,
+	ctx context.Context, cluster protocol.ID, certificate *trust.Source, nodes []*record.Node, skip func(node uint32, machine string) bool,
 ) (newest protocol.Manifest, silent []uint32) {
 	ctx, cancel := context.WithTimeout(ctx, manifestTimeout)
 	defer cancel()
@@ -51,7 +53,7 @@ func askNewestBackups(
 	asking.SetLimit(manifestsAtOnce)
 	for i, n := range nodes {
 		id := uint32(i + 1)
-		if !state.IsMember(n) || skip(id, n.GetZone()) {
+		if !state.IsMember(n) || skip(id, topology.MachineOf(n)) {
 			continue
 		}
 		asking.Go(func() error {

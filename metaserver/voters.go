@@ -1,12 +1,14 @@
 package metaserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"time"
 
 	"github.com/ashlar/ashlar/internal/cluster/decommission"
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/internal/suffrage"
@@ -27,12 +29,23 @@ const (
 // Wanted returns how many metaservers the machine with this label (Config.Machine) should run,
 // each on a disk of its own: 0, 1 or 3. members is the leader's list. A machine that runs more
 // leaves them running: the leader retires them, and they end with ErrRemoved.
+//
+// Wanted takes each machine for a zone of its own. [WantedInZones] does not.
 func Wanted(members []*pb.MetaMember, machine string) int {
+	return WantedInZones(members, nil, machine)
+}
+
+// WantedInZones is [Wanted] for machines that may share zones. A machine is in the zone of its nodes. A zone without a
+// voter also runs a metaserver while another zone has several.
+func WantedInZones(members []*pb.MetaMember, nodes []*pb.BlockNode, machine string) int {
 	var known []suffrage.Member
 	for _, m := range members {
-		known = append(known, suffrage.Member{ID: m.GetId(), Machine: m.GetMachine(), Voter: m.GetVoter(), Answers: !m.GetSilent(), Away: m.GetAway()})
+		known = append(known, suffrage.Member{
+			ID: m.GetId(), Machine: m.GetMachine(), Zone: topology.ZoneOf(m.GetMachine(), nodes),
+			Voter: m.GetVoter(), Answers: !m.GetSilent(), Away: m.GetAway(),
+		})
 	}
-	return suffrage.Wanted(known, machine)
+	return suffrage.Wanted(known, machine, topology.ZoneOf(machine, nodes))
 }
 
 // arrangeVoters promotes, demotes and retires Raft members as package suffrage decides, while this server is the
@@ -78,7 +91,7 @@ func (s *Server) takeNextStep(ctx context.Context) (step suffrage.Step, err erro
 			members[i].Away, members[i].Answers = true, false
 		}
 	}
-	if err := s.markLeaving(members); err != nil {
+	if err := errors.Join(s.markLeaving(members), s.markZones(members)); err != nil {
 		return step, err
 	}
 	if suffrage.Next(members) == step {
@@ -88,7 +101,7 @@ func (s *Server) takeNextStep(ctx context.Context) (step suffrage.Step, err erro
 	if err != nil {
 		return step, err
 	}
-	moving, err := readStale(s.replica, s.readConvertingZones)
+	moving, err := readStale(s.replica, s.readConvertingMachines)
 	if err != nil {
 		return step, err
 	}
@@ -108,6 +121,18 @@ func (s *Server) takeNextStep(ctx context.Context) (step suffrage.Step, err erro
 		err = s.replica.TransferLeadershipTo(ctx, step.ID)
 	}
 	return step, err
+}
+
+// markZones tells suffrage the zones of the machines. They matter only if there is a choice of voters.
+func (s *Server) markZones(members []suffrage.Member) error {
+	if len(members) <= suffrage.Seats {
+		return nil
+	}
+	nodes, err := readStale(s.replica, state.Nodes)
+	for i, m := range members {
+		members[i].Zone = topology.ZoneOf(m.Machine, nodes)
+	}
+	return err
 }
 
 // markLeaving tells suffrage which machines are drained.
@@ -131,38 +156,38 @@ func (s *Server) markLeaving(members []suffrage.Member) error {
 	return err
 }
 
-func (s *Server) readConvertingZones(r state.Reader) ([]string, error) {
+func (s *Server) readConvertingMachines(r state.Reader) ([]string, error) {
 	row, err := state.ClusterRow(r)
 	if err != nil || row.GetEncryptionRequired() {
 		return nil, err
 	}
 	nodes, err := state.Nodes(r)
-	return findConvertingZones(nodes, s.dispatcher.Observed), err
+	return findConvertingMachines(nodes, s.dispatcher.Observed), err
 }
 
-// findConvertingZones returns the machines that may be moving a metaserver from an unencrypted disk to an encrypted one.
-func findConvertingZones(nodes []*record.Node, observe func(protocol.NodeID) dispatch.Sighting) (zones []string) {
+// findConvertingMachines returns the machines that may be moving a metaserver from an unencrypted disk to an encrypted one.
+func findConvertingMachines(nodes []*record.Node, observe func(protocol.NodeID) dispatch.Sighting) (machines []string) {
 	const encrypted = pb.EncryptionState_ENCRYPTION_STATE_ENCRYPTED
 	drained, removed := map[string]bool{}, map[string]bool{}
 	for _, n := range nodes {
-		if zone := n.GetRegisteredZone(); zone != "" && n.GetEncryption() == pb.EncryptionState_ENCRYPTION_STATE_PLAIN {
-			drained[zone] = drained[zone] || n.GetState() == pb.NodeState_NODE_STATE_DRAINED
-			removed[zone] = removed[zone] || !state.IsMember(n)
+		if machine := registeredMachine(n); machine != "" && n.GetEncryption() == pb.EncryptionState_ENCRYPTION_STATE_PLAIN {
+			drained[machine] = drained[machine] || n.GetState() == pb.NodeState_NODE_STATE_DRAINED
+			removed[machine] = removed[machine] || !state.IsMember(n)
 		}
 	}
 	for i, n := range nodes {
 		// A node that registered below feature level 4 appears unencrypted until it responds to this leader. Its
 		// machine keeps the old, drained node until the metaserver has moved to the encrypted disk.
-		zone, isEncrypted, seen := n.GetRegisteredZone(), n.GetEncryption() == encrypted, observe(protocol.NodeID(i+1))
+		machine, isEncrypted, seen := registeredMachine(n), n.GetEncryption() == encrypted, observe(protocol.NodeID(i+1))
 		mayBeEncrypted := isEncrypted || seen.Encryption == encrypted || seen.Reachable && !seen.Known
-		if state.IsMember(n) && n.GetState() != pb.NodeState_NODE_STATE_DRAINED && (drained[zone] && mayBeEncrypted || removed[zone] && isEncrypted) {
-			zones = append(zones, zone)
+		if state.IsMember(n) && n.GetState() != pb.NodeState_NODE_STATE_DRAINED && (drained[machine] && mayBeEncrypted || removed[machine] && isEncrypted) {
+			machines = append(machines, machine)
 		}
 	}
-	return zones
+	return machines
 }
 
-// countDisks counts the nodes in each zone that are not drained. `ashlar server` has one for each disk, in the zone of its machine.
+// countDisks counts the nodes of each machine that are not drained. `ashlar server` has one for each disk.
 func (s *Server) countDisks(ctx context.Context) (map[string]int, error) {
 	v, err := s.replica.View(ctx, pb.Level_LEVEL_STALE, protocol.Version{})
 	if err != nil {
@@ -172,11 +197,14 @@ func (s *Server) countDisks(ctx context.Context) (map[string]int, error) {
 	disks := map[string]int{}
 	for _, n := range nodes {
 		if state.IsMember(n) && n.GetState() != pb.NodeState_NODE_STATE_DRAINED {
-			disks[n.GetRegisteredZone()]++
+			disks[registeredMachine(n)]++
 		}
 	}
 	return disks, errors.Join(err, v.Close())
 }
+
+// registeredMachine is topology.MachineOf, but ignores a zone that an operator has set.
+func registeredMachine(n *record.Node) string { return cmp.Or(n.GetMachine(), n.GetRegisteredZone()) }
 
 // describeRoles describes the Raft members for choosing voters, assuming that all are reachable and caught up. It
 // returns nil while the machine of any voter is unknown.

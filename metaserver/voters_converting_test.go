@@ -9,7 +9,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-func TestConvertingZonesNeedEncryption(t *testing.T) {
+func TestConvertingMachinesNeedEncryption(t *testing.T) {
 	const plain, encrypted = pb.EncryptionState_ENCRYPTION_STATE_PLAIN, pb.EncryptionState_ENCRYPTION_STATE_ENCRYPTED
 	for why, c := range map[string]struct {
 		logged pb.EncryptionState
@@ -27,7 +27,7 @@ func TestConvertingZonesNeedEncryption(t *testing.T) {
 			{RegisteredZone: "a", State: pb.NodeState_NODE_STATE_UP, Encryption: c.logged},
 		}
 		seen := map[protocol.NodeID]dispatch.Sighting{2: c.seen}
-		if got := findConvertingZones(nodes, func(n protocol.NodeID) dispatch.Sighting { return seen[n] }); len(got) != c.want {
+		if got := findConvertingMachines(nodes, func(n protocol.NodeID) dispatch.Sighting { return seen[n] }); len(got) != c.want {
 			t.Errorf("%s: %q", why, got)
 		}
 	}

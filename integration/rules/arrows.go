@@ -164,6 +164,7 @@ var rooms = []room{
 	{"internal/security/identities", []string{"protocol", "protocol/access", "protocol/pb"}},
 	{"internal/health/lastcopies", []string{"protocol/pb"}},
 	{"internal/cluster/decommission", []string{"protocol/pb"}},
+	{"internal/cluster/topology", []string{"protocol/pb"}},
 	{"internal/logging/load", []string{"protocol", "protocol/access", "protocol/pb"}},
 	{"internal/block/parity", []string{"protocol", "protocol/access", "protocol/pb"}},
 	{"internal/minio/miniopolicy", []string{"protocol", "protocol/access", "protocol/pb"}},

@@ -61,7 +61,8 @@ func (a *API) readHardware(r state.Reader, _ struct{}) (*survival.Cluster, error
 			}
 		}
 		c.Metaservers = append(c.Metaservers, survival.Metaserver{
-			Host: survival.HostOf(m.GetClientAddress()), Machine: m.GetMachine(), Disk: a.deviceOf(m.GetId()), Voter: m.GetVoter(), Down: m.GetSilent(),
+			Host: survival.HostOf(m.GetClientAddress()), Machine: m.GetMachine(), Zone: m.GetZone(),
+			Disk: a.deviceOf(m.GetId()), Voter: m.GetVoter(), Down: m.GetSilent(),
 		})
 	}
 	if err := sampleBlocks(r, c, status.GetCounters()); err != nil {
@@ -74,7 +75,7 @@ func (a *API) readHardware(r state.Reader, _ struct{}) (*survival.Cluster, error
 		}
 		seen := a.cfg.Observed(protocol.NodeID(n.GetNode()))
 		c.Nodes = append(c.Nodes, survival.Node{
-			ID: n.GetNode(), Host: survival.HostOf(n.GetAddress()), Zone: n.GetZone(), Disks: seen.Devices,
+			ID: n.GetNode(), Host: survival.HostOf(n.GetAddress()), Machine: n.GetMachine(), Zone: n.GetZone(), Disks: seen.Devices,
 			Down: !seen.Reachable, Doubtful: n.GetSuspect(),
 		})
 	}

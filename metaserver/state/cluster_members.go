@@ -25,10 +25,13 @@ func validatePutMetaMember(q *record.PutMetaMember) error {
 	if err := validateAccessFlags(m.AccessFlags); err != nil {
 		return err
 	}
+	if err := validateZone(m.Zone); err != nil {
+		return err
+	}
 	return ValidateMachine(m.Machine)
 }
 
-// ValidateMachine accepts the label of a machine, which is the zone of its nodes, or no label.
+// ValidateMachine accepts the label of a machine, or no label.
 func ValidateMachine(label string) error {
 	if label != "" && (len(label) > protocol.MaxZoneLength || validateAddress(label) != nil) {
 		return protocol.Errorf(protocol.InvalidArgument, "the name of a machine must be at most %d bytes of printable ASCII without spaces; %s is not",
@@ -59,7 +62,7 @@ func (a *applier) putMetaMember(q *record.PutMetaMember) *record.Result {
 		Id: q.Member.Id, ClientAddress: q.Member.ClientAddress, RaftAddress: q.Member.RaftAddress,
 		AdminAddress: q.Member.AdminAddress, FeatureLevel: q.Member.FeatureLevel, Machine: q.Member.Machine,
 		Encryption:  folderEncryption(q.Member.Encryption.GetState(), q.Member.Encryption.GetRecoveryKey()),
-		AccessFlags: copyAccessFlags(q.Member.AccessFlags),
+		AccessFlags: copyAccessFlags(q.Member.AccessFlags), Zone: q.Member.Zone,
 	}
 	if member.Encryption != nil && a.level() >= RootKeyPlaceLevel {
 		member.Encryption.RootKeyOnDisk = q.Member.Encryption.RootKeyOnDisk
@@ -98,7 +101,7 @@ func (a *applier) auditMetaMember(kind pb.AuditKind, m *record.MetaMember) {
 
 func sameMember(x, y *record.MetaMember) bool {
 	return x.ClientAddress == y.ClientAddress && x.RaftAddress == y.RaftAddress &&
-		x.AdminAddress == y.AdminAddress && x.FeatureLevel == y.FeatureLevel && x.Machine == y.Machine &&
+		x.AdminAddress == y.AdminAddress && x.FeatureLevel == y.FeatureLevel && x.Machine == y.Machine && x.Zone == y.Zone &&
 		x.Encryption.GetState() == y.Encryption.GetState() && x.Encryption.GetRecoveryKey() == y.Encryption.GetRecoveryKey() &&
 		x.Encryption.GetRootKeyOnDisk() == y.Encryption.GetRootKeyOnDisk() && sameAccessFlags(x.AccessFlags, y.AccessFlags)
 }

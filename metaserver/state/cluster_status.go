@@ -48,7 +48,8 @@ func Status(r Reader) (*pb.ClusterStatus, error) {
 	}
 	for _, m := range members {
 		status.Members = append(status.Members, &pb.MetaMember{
-			Id: m.Id, ClientAddress: m.ClientAddress, RaftAddress: m.RaftAddress, AdminAddress: m.AdminAddress, Machine: m.Machine, Encryption: m.Encryption,
+			Id: m.Id, ClientAddress: m.ClientAddress, RaftAddress: m.RaftAddress, AdminAddress: m.AdminAddress,
+			Machine: m.Machine, Zone: m.Zone, Encryption: m.Encryption,
 		})
 	}
 	return status, nil

@@ -88,6 +88,8 @@ import (
 //	   the leader keeps a history of findings (cluster_findings.go)
 //	9  a member that does not support it is refused, as at every level
 //	   imported versions can keep their age for lifecycle rules (lifecycle_age.go)
+//	   the row of a node names its machine, and that of a metaserver its zone (node_register.go, cluster_members.go)
+//	   new layouts spread the copies in a zone over its machines (layout_table.go)
 const FeatureLevel = 9
 
 // Level returns the current feature level; 0 before Bootstrap.

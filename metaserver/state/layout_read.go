@@ -43,7 +43,7 @@ func memberInfos(nodes []*record.Node) []*pb.BlockNode {
 
 func blockNode(id uint32, n *record.Node) *pb.BlockNode {
 	node := &pb.BlockNode{
-		Node: id, Address: n.Address, Zone: n.Zone, State: n.State, Incarnation: n.Incarnation,
+		Node: id, Address: n.Address, Zone: n.Zone, Machine: n.Machine, State: n.State, Incarnation: n.Incarnation,
 		Suspect: n.InventoryDue != nil, Encryption: folderEncryption(n.Encryption, ""), Disks: uint32(len(n.Disks)),
 	}
 	if n.ZoneRefused {

@@ -2,7 +2,10 @@ package state
 
 import (
 	"encoding/binary"
+	"slices"
 
+	"github.com/ashlar/ashlar/internal/cluster/topology"
+	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/metaserver/state/placement"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -22,9 +25,11 @@ const placeSize = 4
 
 // site holds the properties of a node that placement needs.
 type site struct {
-	state  pb.NodeState
-	zone   string
-	weight uint64
+	state pb.NodeState
+	zone  string
+	// machine is empty unless the node has registered one.
+	machine, address string
+	weight           uint64
 	// capacity is in bytes.
 	capacity uint64
 }
@@ -32,7 +37,7 @@ type site struct {
 func sitesOf(nodes []*record.Node) []site {
 	sites := make([]site, len(nodes))
 	for i, n := range nodes {
-		sites[i] = site{state: n.State, zone: n.Zone, weight: n.Weight}
+		sites[i] = site{state: n.State, zone: n.Zone, machine: n.Machine, address: n.Address, weight: n.Weight}
 		for _, d := range n.Disks {
 			sites[i].capacity += d.CapacityBytes
 		}
@@ -67,7 +72,7 @@ func placementInput(c *record.Cluster, l *record.Layout, sites []site, previousR
 	}
 	for i := range sites {
 		if s := &sites[i]; s.isPlaceable() {
-			in.Nodes = append(in.Nodes, placement.Node{ID: uint32(i + 1), Zone: s.zone, Weight: s.effectiveWeight()})
+			in.Nodes = append(in.Nodes, placement.Node{ID: uint32(i + 1), Zone: s.zone, Machine: hostForPlacement(c, sites, s), Weight: s.effectiveWeight()})
 		}
 	}
 	if countRecords(c.Counters) > 0 {
@@ -75,6 +80,18 @@ func placementInput(c *record.Cluster, l *record.Layout, sites []site, previousR
 	}
 	in.Goal = placementGoal(c, sites, in, 0)
 	return in
+}
+
+// hostForPlacement returns the host of a node, or "" while the feature level ignores machines. A failed disk keeps its
+// old address when its machine gets another, so all nodes of a machine take the host of the first.
+func hostForPlacement(c *record.Cluster, sites []site, s *site) string {
+	if c.Settings.GetFeatureLevel() < topology.NamesLevel {
+		return ""
+	}
+	if s.machine != "" {
+		s = &sites[slices.IndexFunc(sites, func(other site) bool { return other.machine == s.machine && other.isPlaceable() })]
+	}
+	return hostport.Host(s.address)
 }
 
 // clusterTable and newLayoutRow convert the cluster's table between the form of a layout's

@@ -31,6 +31,9 @@ func validateRegister(q *pb.RegisterRequest) error {
 	if err := validateZone(q.Zone); err != nil {
 		return err
 	}
+	if err := ValidateMachine(q.Machine); err != nil {
+		return err
+	}
 	if err := validateEncryptionState(q.Encryption); err != nil {
 		return err
 	}
@@ -150,7 +153,7 @@ func (a *applier) beginIncarnation(id uint32, n *record.Node, q *pb.RegisterRequ
 	}
 	moved := a.takeRegisteredZone(id, n, q.Zone)
 	n.Incarnation = max(n.Incarnation, incarnationBase(a.cluster.Generation)) + 1
-	n.Start, n.Address, n.Encryption = q.Start, q.Address, q.Encryption
+	n.Start, n.Address, n.Machine, n.Encryption = q.Start, q.Address, q.Machine, q.Encryption
 	if isSuspect {
 		n.InventoryDue = VersionToPB(version)
 		a.cluster.Suspects = suspects(a.m.nodes)

@@ -10,6 +10,7 @@ package decommission
 import (
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -33,7 +34,7 @@ func Find(s *pb.ClusterStatus) (found Machines) {
 			continue
 		}
 		kept = append(kept, n)
-		if place := [2]string{n.GetZone(), hostport.Host(n.GetAddress())}; !slices.Contains(places, place) {
+		if place := [2]string{topology.MachineOf(n), hostport.Host(n.GetAddress())}; !slices.Contains(places, place) {
 			places = append(places, place)
 		}
 	}
@@ -41,10 +42,11 @@ func Find(s *pb.ClusterStatus) (found Machines) {
 	third := ""
 	for _, member := range s.GetMembers() {
 		label := member.GetMachine()
-		// An operator may have given a node another zone than its machine's label.
+		// A node that has registered no machine is known by its zone, and an operator may have given it another one.
 		isThere := func(n *pb.BlockNode) bool {
-			isOfOther := slices.ContainsFunc(s.GetMembers(), func(other *pb.MetaMember) bool { return other.GetMachine() == n.GetZone() })
-			return n.GetZone() == label || !isOfOther && hostport.Host(n.GetAddress()) == hostport.Host(member.GetClientAddress())
+			isOfOther := slices.ContainsFunc(s.GetMembers(), func(other *pb.MetaMember) bool { return other.GetMachine() == topology.MachineOf(n) })
+			mayBeRenamed := n.GetMachine() == "" && !isOfOther
+			return topology.MachineOf(n) == label || mayBeRenamed && hostport.Host(n.GetAddress()) == hostport.Host(member.GetClientAddress())
 		}
 		switch keeps := slices.ContainsFunc(kept, isThere); {
 		case label == "" || len(places) == 0:

@@ -88,6 +88,8 @@ type Member struct {
 	RootKeyOnDisk bool `json:"root_key_on_disk,omitempty"`
 	// AccessFlags are the member's flags that decide access. They require cluster feature level 7.
 	AccessFlags *pb.AccessFlags `json:"access_flags,omitempty"`
+	// Zone is the member's failure domain, or is empty. It requires cluster feature level 9.
+	Zone string `json:"zone,omitempty"`
 }
 
 // Meeting is the response to a member that has reported its addresses.

@@ -180,7 +180,7 @@ func (s *server) checkedPutCommand(ctx context.Context, m Member) (*record.Comma
 func PutMemberCommand(m Member) *record.Command {
 	return &record.Command{Body: &record.Command_PutMetaMember{PutMetaMember: &record.PutMetaMember{Member: &record.MetaMember{
 		Id: m.ID, ClientAddress: m.ClientAddress, RaftAddress: m.RaftAddress, AdminAddress: m.AdminAddress, FeatureLevel: m.FeatureLevel, Machine: m.Machine,
-		Encryption: m.folderEncryption(), AccessFlags: m.AccessFlags,
+		Encryption: m.folderEncryption(), AccessFlags: m.AccessFlags, Zone: m.Zone,
 	}}}}
 }
 

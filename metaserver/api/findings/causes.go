@@ -63,10 +63,11 @@ func (j *judge) judgeSilentPlaces() {
 			silent[host] = append(silent[host], s)
 		}
 	}
+	hostsOf := map[string][]string{}
 	for _, m := range j.Status.GetMembers() {
 		note(hostOfMember(m), m.GetSilent(), j.describeSilentMember(m))
+		hostsOf[m.GetZone()] = append(hostsOf[m.GetZone()], hostOfMember(m))
 	}
-	hostsOf := map[string][]string{}
 	for _, n := range j.nodes {
 		b := n.GetNode()
 		note(j.hostOf(b), !b.GetReachable(), j.describeSilentNode(n))

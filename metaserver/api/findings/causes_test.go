@@ -40,6 +40,13 @@ func TestOneCauseHasOneFinding(t *testing.T) {
 				m.ClientAddress, m.Machine = m.Machine+":7400", ""
 			}
 		}, deadMachine},
+		"a dead machine whose zone has its name, and another machine": {func(f *Facts) {
+			killMachine(f)
+			for _, n := range f.Nodes {
+				n.Node.Machine = n.Node.Zone
+			}
+			f.Nodes[2].Node.Zone, f.Nodes[3].Node.Zone = f.Nodes[4].Node.Zone, f.Nodes[4].Node.Zone
+		}, deadMachine},
 		"a smaller MTU": {func(f *Facts) {
 			killMachine(f)
 			f.Status.Members[2].WhySilent, f.Nodes[4].Node.WhySilent, f.Nodes[5].Node.WhySilent = advice.SilenceStalled, advice.SilenceStalled, advice.SilenceStalled

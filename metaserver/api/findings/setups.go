@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/health/setuprecord"
 	"github.com/ashlar/ashlar/internal/text"
@@ -16,7 +17,7 @@ func (j *judge) judgeSetups() {
 	var first []setuprecord.Difference
 	machines := map[string][]string{}
 	for _, machine := range slices.Sorted(maps.Keys(j.Setups)) {
-		if !slices.ContainsFunc(j.nodes, func(n *pb.NodeInfo) bool { return n.GetNode().GetZone() == machine }) {
+		if !slices.ContainsFunc(j.nodes, func(n *pb.NodeInfo) bool { return topology.MachineOf(n.GetNode()) == machine }) {
 			continue
 		}
 		for _, d := range j.Setups[machine] {

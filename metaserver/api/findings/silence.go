@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/internal/text"
@@ -45,7 +46,7 @@ func (j *judge) machineOf(b *pb.BlockNode) string {
 	if !j.isRunByServer() {
 		return ""
 	}
-	return b.GetZone()
+	return topology.MachineOf(b)
 }
 
 func (j *judge) hostOf(b *pb.BlockNode) string {

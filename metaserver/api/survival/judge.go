@@ -197,7 +197,7 @@ func (j *judge) judgeBlocks(l loss) pb.LossOutcome_Data {
 // and has one now.
 func (j *judge) hasQuorum(l loss) bool {
 	losesQuorum := func(g Gateway) bool {
-		isOnItsMachine := func(i int) bool { return j.Nodes[i].Host == g.Host || j.Nodes[i].Zone == g.Host }
+		isOnItsMachine := func(i int) bool { return j.Nodes[i].Host == g.Host || j.Nodes[i].machine() == g.Host }
 		isGone := l.disk == 0 && slices.ContainsFunc(l.nodes, isOnItsMachine)
 		return !isGone && j.reachesQuorum(loss{}, g.Misses) && !j.reachesQuorum(l, g.Misses)
 	}

@@ -2,6 +2,7 @@ package survival
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 )
 
@@ -47,7 +48,7 @@ func distinct[T cmp.Ordered](list []T) []T {
 func (c *Cluster) machineLosses() (losses []loss) {
 	for _, host := range c.hosts() {
 		l := c.pick(func(m Metaserver) bool { return m.Host == host }, func(n Node) bool { return n.Host == host })
-		l.name = cmp.Or(c.zoneNaming(host), host)
+		l.name = cmp.Or(c.nameOf(host), host)
 		for _, i := range l.metaservers {
 			l.name = cmp.Or(c.Metaservers[i].Machine, l.name)
 		}
@@ -56,15 +57,15 @@ func (c *Cluster) machineLosses() (losses []loss) {
 	return losses
 }
 
-// zoneNaming returns the zone that is unique to this host, because `ashlar server` uses the machine's name as its zone.
-// It returns "" if there is no such zone, or the cluster is not run by that command.
-func (c *Cluster) zoneNaming(host string) string {
+// nameOf returns the name that the nodes of this host, and no others, have for their machine. It returns "" if there is
+// no such name, or the cluster is not run by `ashlar server`.
+func (c *Cluster) nameOf(host string) string {
 	at := slices.IndexFunc(c.Nodes, func(n Node) bool { return n.Host == host })
 	if at < 0 || !slices.ContainsFunc(c.Metaservers, func(m Metaserver) bool { return m.Machine != "" }) ||
-		slices.ContainsFunc(c.Nodes, func(n Node) bool { return (n.Host == host) != (n.Zone == c.Nodes[at].Zone) }) {
+		slices.ContainsFunc(c.Nodes, func(n Node) bool { return (n.Host == host) != (n.machine() == c.Nodes[at].machine()) }) {
 		return ""
 	}
-	return c.Nodes[at].Zone
+	return c.Nodes[at].machine()
 }
 
 func (n Node) hasUnknownDisk() bool { return len(n.Disks) == 0 || slices.Contains(n.Disks, 0) }
@@ -106,25 +107,40 @@ func (c *Cluster) diskLosses() (losses []loss) {
 	return losses
 }
 
-// zoneLosses returns a loss for each zone, but only if some zone spans several machines. A metaserver is in the zone of
-// the nodes on its machine. If a voter's machine has no node, the outcome is unknown, and no losses are returned.
-func (c *Cluster) zoneLosses() (losses []loss) {
+// zoneLosses returns a loss for each zone, but only if some zone spans several machines. If the zone of a voter is
+// unknown, so is the outcome: it then returns the host of that voter, and no losses.
+func (c *Cluster) zoneLosses() (losses []loss, unplaced string) {
 	hostsOf := map[string][]string{}
-	var zones []string
 	for _, n := range c.Nodes {
-		zones, hostsOf[n.Zone] = append(zones, n.Zone), append(hostsOf[n.Zone], n.Host)
+		hostsOf[n.Zone] = append(hostsOf[n.Zone], n.Host)
 	}
-	zones = distinct(zones)
+	for _, m := range c.Metaservers {
+		if m.Zone != "" {
+			hostsOf[m.Zone] = append(hostsOf[m.Zone], m.Host)
+		}
+	}
+	zones := slices.Sorted(maps.Keys(hostsOf))
 	isWide := func(zone string) bool { return len(distinct(slices.Clone(hostsOf[zone]))) > 1 }
-	isAlone := func(m Metaserver) bool {
-		return m.Voter && !slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.Host == m.Host })
+	if len(zones) < 2 || zones[0] == "" || !slices.ContainsFunc(zones, isWide) {
+		return nil, ""
 	}
-	if len(zones) < 2 || zones[0] == "" || !slices.ContainsFunc(zones, isWide) || slices.ContainsFunc(c.Metaservers, isAlone) {
-		return nil
+	isIn := func(m Metaserver, zone string) bool {
+		if m.Zone != "" {
+			return m.Zone == zone
+		}
+		return slices.Contains(hostsOf[zone], m.Host)
+	}
+	for _, m := range c.Metaservers {
+		if !m.Voter || slices.ContainsFunc(zones, func(zone string) bool { return isIn(m, zone) }) {
+			continue
+		}
+		if m.Machine != "" { // Its nodes are joining or drained, and no flag would help.
+			return nil, ""
+		}
+		return nil, m.Host
 	}
 	for _, zone := range zones {
-		hosts := hostsOf[zone]
-		losses = append(losses, c.pick(func(m Metaserver) bool { return slices.Contains(hosts, m.Host) }, func(n Node) bool { return n.Zone == zone }))
+		losses = append(losses, c.pick(func(m Metaserver) bool { return isIn(m, zone) }, func(n Node) bool { return n.Zone == zone }))
 	}
-	return losses
+	return losses, ""
 }

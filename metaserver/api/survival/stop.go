@@ -61,11 +61,11 @@ func (c *Cluster) nameSilentVoters() string {
 	return text.String()
 }
 
-// processOf returns the servers of the `ashlar server` that runs n. If several run on one host, their zones differ.
+// processOf returns the servers of the `ashlar server` that runs n. If several run on one host, their names differ.
 func (c *Cluster) processOf(n Node) loss {
 	isOfAnother := func(m Metaserver) bool {
-		return m.Machine != n.Zone && slices.ContainsFunc(c.Nodes, func(o Node) bool { return o.Host == n.Host && o.Zone == m.Machine })
+		return m.Machine != n.machine() && slices.ContainsFunc(c.Nodes, func(o Node) bool { return o.Host == n.Host && o.machine() == m.Machine })
 	}
 	return c.pick(func(m Metaserver) bool { return m.Machine != "" && m.Host == n.Host && !isOfAnother(m) },
-		func(o Node) bool { return o.Host == n.Host && o.Zone == n.Zone })
+		func(o Node) bool { return o.Host == n.Host && o.machine() == n.machine() })
 }

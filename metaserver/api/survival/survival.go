@@ -16,6 +16,7 @@
 package survival
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strings"
@@ -52,6 +53,8 @@ type Cluster struct {
 type Metaserver struct {
 	// Host is the result of HostOf. Machine is the label that `ashlar server` gives, or empty.
 	Host, Machine string
+	// Zone is empty unless the metaserver has announced one.
+	Zone string
 	// Disk is the device number of its folder; 0: not known.
 	Disk        uint64
 	Voter, Down bool
@@ -61,12 +64,17 @@ type Metaserver struct {
 type Node struct {
 	ID         uint32
 	Host, Zone string
+	// Machine is the name that `ashlar server` has registered, or empty.
+	Machine string
 	// Disks has the device number of each folder. It is empty, or has a 0, if one is not known.
 	Disks []uint64
 	// Down means that the node is unreachable. Doubtful means that it responds, but may lack block copies that it
 	// should have.
 	Down, Doubtful bool
 }
+
+// machine is topology.MachineOf.
+func (n Node) machine() string { return cmp.Or(n.Machine, n.Zone) }
 
 // Gateway is an S3 gateway. Host is the address or the name of its machine, and Misses has the ids of one or more nodes.
 type Gateway struct {
@@ -118,10 +126,14 @@ func Now(c Cluster) *pb.Survival {
 	for _, m := range machines {
 		s.Machines = append(s.Machines, m.toWire(m.loss.name))
 	}
-	if zones := j.judgeAll(c.zoneLosses()); len(zones) > 0 {
+	zoneLosses, unplaced := c.zoneLosses()
+	if zones := j.judgeAll(zoneLosses); len(zones) > 0 {
 		s.Zone = worstOf(zones)
 	}
 	s.Text = describe(s, len(c.hosts()), explainDisks(disks), c.describeDisksByKind(disks))
+	if unplaced != "" {
+		s.Text += "; the loss of a zone is not judged, because the metaserver on " + unplaced + " has no --zone"
+	}
 	return s
 }
 

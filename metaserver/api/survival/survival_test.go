@@ -33,7 +33,7 @@ func build(drawing string, copies, quorum int, change func(*Cluster)) Cluster {
 	}
 	var nodes []placement.Node
 	for _, n := range c.Nodes {
-		nodes = append(nodes, placement.Node{ID: n.ID, Zone: n.Zone, Weight: 1})
+		nodes = append(nodes, placement.Node{ID: n.ID, Zone: n.Zone, Machine: n.Host, Weight: 1})
 	}
 	table := placement.Compute(placement.Input{Nodes: nodes, Redundancy: copies, Spares: 2, Partitions: 256})
 	c.Tables = append(c.Tables, Table{copies, slices.Collect(slices.Chunk(table.Places, table.Width))})
@@ -109,10 +109,13 @@ func TestSurvival(t *testing.T) {
 		{"a node that has lost a disk", "VN VN VN", 2, 2, func(c *Cluster) { c.Stored, c.Nodes[0].Doubtful = [][]uint32{{1, 2}}, true }, sturdy, "machine a or c" + well + ", but not of " + scattered + " or of machine b"},
 		{"a bucket with one copy", "VN VN VN", 3, 2, func(c *Cluster) { c.Tables = []Table{{1, [][]uint32{{1}, {2}, {3}}}} }, scattered + " nor of a machine", ""},
 		{"one metaserver for many machines", "V N N N N", 3, 2, withoutLabels, "one machine" + well + ", but not of a disk (one disk has all the metadata) or of machine a", ""},
-		{"no zones", "VN,N,N VN,N,N VN,N,N", 3, 2, withZones(""), "one disk" + well + ", but not of a machine", ""},
+		{"no zones", "VN,N,N VN,N,N VN,N,N", 3, 2, withZones(""), sturdy, ""},
 		{"three zones", "VN VN VN N N N", 3, 2, withZones("x", "y", "z"), sturdy + ", of one zone" + well, ""},
 		{"two zones", "VN VN VN N N N", 3, 2, withZones("x", "y"), sturdy + ", of one zone" + hurt, ""},
-		{"metaservers outside the zones", "V V V N N N N", 3, 2, withZones("x", "y"), sturdy, ""},
+		{"metaservers outside the zones", "V V V N N N N", 3, 2, func(c *Cluster) {
+			withoutLabels(c)
+			withZones("x", "y")(c)
+		}, sturdy + "; the loss of a zone is not judged, because the metaserver on a has no --zone", ""},
 		{"containers on one disk", "VN VN VN", 3, 2, func(c *Cluster) {
 			for i := range 3 {
 				c.Nodes[i].Disks, c.Metaservers[i].Disk = []uint64{7}, 7

@@ -15,6 +15,10 @@
 // A voter that has been unreachable for long is away. A spare takes its seat: a metaserver on another disk of its machine,
 // or, if three machines vote, on a fourth machine (replace.go).
 //
+// The three machines are in as many zones as possible (zones.go). A zone without a voter gets a seat from one that has
+// several: its member is promoted, and then a voter of the other zone retires. While three zones vote, the seat of an
+// away voter goes to neither of the other two, whose loss would then stop the cluster and could lose its newest entries.
+//
 // A drained machine is leaving. Its seat goes to a machine that stays, or is dropped if only one stays (handover.go). Only
 // that last case is exempt from the invariants.
 //
@@ -27,5 +31,6 @@
 //     surplus with all members reachable. An outage can add a voter, delay a change, or decide between equivalent members.
 //   - Unless four machines vote, a machine keeps its last voter while three machines have members, or while the third
 //     machine is moving its metaserver to another disk.
+//   - Once three zones vote, no zone gets a majority of the voters, unless a voter is drained or removed.
 //   - The leader transfers leadership before it is removed or demoted.
 package suffrage

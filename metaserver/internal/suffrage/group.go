@@ -13,6 +13,8 @@ type Member struct {
 	ID string
 	// Machine is the label of the machine that the member runs on, or empty.
 	Machine string
+	// Zone is the zone of that machine. If it is empty, the machine shares its zone with no other.
+	Zone string
 	// Address is the member's client address. Of several metaservers on a machine, the one with the lowest address is
 	// kept, because users know that address.
 	Address string
@@ -33,11 +35,13 @@ func (m Member) isReady() bool { return m.Answers && m.CaughtUp }
 type machine []Member
 
 func (m machine) label() string { return m[0].Machine }
+func (m machine) zone() string  { return m[0].Zone }
 func (m machine) votes() bool   { return m[0].Voter }
 func (m machine) voters() int   { return count(m, func(x Member) bool { return x.Voter }) }
 func (m machine) leads() bool   { return slices.ContainsFunc(m, func(x Member) bool { return x.Leader }) }
 
-// group has the machines, those with the most voters first.
+// group has the machines, those with the most voters first. Of those without a vote, the machines of the zones with the
+// fewest voters come first, and so get a free seat.
 type group []machine
 
 // groupOf groups members by machine. It omits non-voters without a label, which become voters when their join
@@ -53,8 +57,15 @@ func groupOf(members []Member) (g group) {
 			g = append(g, machine{m})
 		}
 	}
+	rivals := func(m machine) int {
+		if m.votes() {
+			return 0
+		}
+		return countVotersIn(m.zone(), members)
+	}
 	slices.SortStableFunc(g, func(a, b machine) int {
-		return cmp.Or(cmp.Compare(b.voters(), a.voters()), cmp.Compare(b[0].Disks, a[0].Disks), trueFirst(a.leads(), b.leads()))
+		return cmp.Or(cmp.Compare(b.voters(), a.voters()), cmp.Compare(rivals(a), rivals(b)),
+			cmp.Compare(b[0].Disks, a[0].Disks), trueFirst(a.leads(), b.leads()))
 	})
 	return g
 }

@@ -38,6 +38,9 @@ func Next(members []Member, moving ...string) Step {
 	if s := g.replaceVoter(members); s != (Step{}) {
 		return s
 	}
+	if s := g.seatZone(members); s != (Step{}) {
+		return s
+	}
 	steps := g.gather()
 	if slices.ContainsFunc(moving, func(label string) bool { return g.find(label) < 0 }) {
 		steps = slices.DeleteFunc(steps, func(s Step) bool { return s.Action == Demote })
@@ -70,7 +73,8 @@ func (g group) spread() (steps []Step) {
 	// Remove non-voters only while all voters are reachable: a non-voter may be about to replace an unreachable voter,
 	// or one that is leaving.
 	if all := slices.Concat(g...); complete && !slices.ContainsFunc(all, func(m Member) bool { return m.Voter && (!m.Answers || m.Leaving) }) {
-		steps = append(steps, retireNonvoters(all)...)
+		surplus := slices.DeleteFunc(all, func(m Member) bool { return g.owesSeatTo(m.Zone) })
+		steps = append(steps, retireNonvoters(surplus)...)
 	}
 	return steps
 }

@@ -147,7 +147,7 @@ func TestWanted(t *testing.T) {
 		{"u1* u2 u3", 0, 0, 0},
 	} {
 		members := parse(tc.members)
-		if a, b, d := Wanted(members, "a"), Wanted(members, "b"), Wanted(members, "d"); a != tc.a || b != tc.b || d != tc.d {
+		if a, b, d := Wanted(members, "a", ""), Wanted(members, "b", ""), Wanted(members, "d", ""); a != tc.a || b != tc.b || d != tc.d {
 			t.Errorf("%s: a, b and d want %d, %d and %d", tc.members, a, b, d)
 		}
 	}
@@ -259,7 +259,7 @@ func TestRandomGrowth(t *testing.T) {
 		labels := []string{"a", "b", "c", "d", "e"}[:1+r.IntN(5)]
 		disks := 1 + r.IntN(4)
 		start := func(label string) bool {
-			if machinesOf(members, isAny)[label] >= min(disks, Wanted(members, label)) {
+			if machinesOf(members, isAny)[label] >= min(disks, Wanted(members, label, label)) {
 				return false
 			}
 			started++

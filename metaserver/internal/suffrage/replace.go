@@ -1,6 +1,9 @@
 package suffrage
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // replaceVoter returns the next of the two steps that give an away voter's seat to a spare: the spare is promoted, and
 // then the surplus voter retires. Groups with a voter without a label are left to the operator, who has chosen their
@@ -21,16 +24,24 @@ func (g group) replaceVoter(members []Member) Step {
 	}
 	for _, m := range g {
 		spare := slices.IndexFunc(m, func(x Member) bool { return !x.Voter && x.isReady() })
-		if spare >= 0 && (m.label() == voters[away].Machine || isSpread && !m.votes()) {
+		isSpareMachine := isSpread && !m.votes() && !g.wouldGiveMajority(m, members)
+		if spare >= 0 && (m.label() == voters[away].Machine || isSpareMachine) {
 			return Step{Promote, m[spare].ID}
 		}
 	}
 	return Step{}
 }
 
-// retireSurplus retires the unreachable one of four voters. If that one has returned in the meantime, any follower goes.
+// retireSurplus retires the unreachable one of four voters. If all respond, a follower goes: one that shares its zone, if
+// there is one.
 func (g group) retireSurplus(voters, members []Member) Step {
-	slices.SortStableFunc(voters, func(a, b Member) int { return trueFirst(a.Answers, b.Answers) })
+	isAloneInZone := func(m Member) bool { return !g.sharesZone(g[g.find(m.Machine)]) }
+	if count(voters, isAloneInZone) == 2 { // Three zones vote, and each keeps a seat.
+		voters = slices.DeleteFunc(voters, isAloneInZone)
+	}
+	slices.SortStableFunc(voters, func(a, b Member) int {
+		return cmp.Or(trueFirst(a.Answers, b.Answers), trueFirst(isAloneInZone(a), isAloneInZone(b)))
+	})
 	for _, m := range slices.Backward(voters) {
 		if s := (Step{Retire, m.ID}); !m.Leader && !g.isWeakenedBy(s, members) {
 			return s

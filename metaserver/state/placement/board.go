@@ -29,6 +29,7 @@ type board struct {
 func newBoard(in Input) *board {
 	b := &board{nodes: in.Nodes, partitions: max(in.Partitions, 0)}
 	b.rule, b.quota = divide(in)
+	evenOutMachines(in, b.rule, b.quota)
 	if b.partitions == 0 {
 		b.wanted = 0
 	}

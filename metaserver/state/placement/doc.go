@@ -28,6 +28,9 @@
 // Algorithm 2 (capacity.go) computes the node quotas before the zone limits. Quotas are proportional to the weights, as
 // far as the table still meets its [Goal]. Then each zone's slots are divided evenly among the partitions.
 //
+// If nodes name their machines, both algorithms keep the copies that a zone has of a block on different machines
+// (machines.go). They even out the quotas of machines of similar size, and exchange slots within each zone after step 3.
+//
 // When several nodes are equally good, a hash of partition and node decides. So the partitions of one node share their
 // other replica slots with as many nodes as possible. If the node is lost, many nodes help to restore its copies.
 //
@@ -36,11 +39,13 @@
 //   - Legal. The slots of a partition are distinct nodes of the input, and its replica slots are divided among the
 //     zones as the algorithm says.
 //   - Monotonic. With algorithm 2, adding a node never lowers usable capacity, unless the table gains a replica slot by
-//     it, or begins to survive the loss of a zone. For copies, that holds up to the rounding of one slot, and if the
+//     it, or begins to survive the loss of a zone, or the quotas of machines are evened out. For
+//     copies, that holds up to the rounding of one slot, and if the
 //     previous quotas guaranteed Goal.FewestZones.
 //   - Balanced. Each node has exactly its quota of replica slots.
-//   - Least. No legal table with the same quotas moves fewer replica slots. Without a change of the input, nothing
-//     moves.
+//   - Spread. A machine with n replica slots has at most n/Partitions of them in one partition, rounded up.
+//   - Least. No legal table with the same quotas moves fewer replica slots, apart from the exchanges between machines.
+//     Without a change of the input, nothing moves.
 //   - Deterministic. The package uses only integers, no map, and no order that depends on
 //     chance.
 //

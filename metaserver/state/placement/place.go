@@ -170,6 +170,7 @@ const (
 	saltOrder uint64 = iota + 1
 	saltPlace
 	saltRank
+	saltExchange
 )
 
 // hashPartition returns a hash of a partition and a number. It is the finalizer of

@@ -11,6 +11,8 @@ type Node struct {
 	ID uint32
 	// Zone is the name of the node's zone. Nodes of one zone are expected to fail together.
 	Zone string
+	// Machine names the machine within the zone. If it is empty, the node shares its machine with no other.
+	Machine string
 	// Weight is the node's capacity. Any unit will do if all nodes have the same. It is
 	// above 0.
 	Weight uint64
@@ -50,6 +52,7 @@ func Compute(in Input) Table {
 	}
 	b.keepPlaces()
 	b.fillPlaces()
+	b.spreadOverMachines()
 	width := min(len(in.Nodes), b.wanted+max(in.Spares, 0))
 	out := Table{Width: width, Places: make([]uint32, 0, width*in.Partitions)}
 	firsts := b.chooseFirsts()
@@ -77,7 +80,8 @@ func Digest(t Table) [32]byte {
 // Quotas returns how many replica slots each node gets, in the order of Input.Nodes. They depend only on the nodes, the
 // replication factor and the goal, not on the previous table.
 func Quotas(in Input) []int {
-	_, quotas := divide(in)
+	r, quotas := divide(in)
+	evenOutMachines(in, r, quotas)
 	return quotas
 }
 

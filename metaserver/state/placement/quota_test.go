@@ -17,13 +17,13 @@ func TestTooBig(t *testing.T) {
 		nodes      []placement.Node
 		want       []int
 	}{
-		{"nothing is", 1, []placement.Node{{1, "a", 1}, {2, "a", 3}, {3, "b", 6}}, []int{10, 30, 60}},
-		{"a node", 2, []placement.Node{{1, "a", 90}, {2, "a", 1}, {3, "a", 4}}, []int{100, 20, 80}},
-		{"a zone among as many as places", 3, []placement.Node{{1, "a", 90}, {2, "b", 1}, {3, "c", 1}, {4, "c", 3}}, []int{100, 100, 25, 75}},
-		{"a zone among more", 2, []placement.Node{{1, "a", 50}, {2, "a", 50}, {3, "b", 3}, {4, "c", 1}}, []int{50, 50, 75, 25}},
-		{"a zone that is too small", 3, []placement.Node{{1, "a", 1}, {2, "b", 50}, {3, "b", 25}, {4, "b", 25}}, []int{100, 100, 50, 50}},
-		{"fewer nodes than places", 3, []placement.Node{{1, "a", 1}, {2, "b", 50}}, []int{100, 100}},
-		{"weights of 64 bits", 1, []placement.Node{{1, "a", 1 << 63}, {2, "a", 1 << 62}, {3, "a", 1 << 62}}, []int{50, 25, 25}},
+		{"nothing is", 1, []placement.Node{node(1, "a", 1), node(2, "a", 3), node(3, "b", 6)}, []int{10, 30, 60}},
+		{"a node", 2, []placement.Node{node(1, "a", 90), node(2, "a", 1), node(3, "a", 4)}, []int{100, 20, 80}},
+		{"a zone among as many as places", 3, []placement.Node{node(1, "a", 90), node(2, "b", 1), node(3, "c", 1), node(4, "c", 3)}, []int{100, 100, 25, 75}},
+		{"a zone among more", 2, []placement.Node{node(1, "a", 50), node(2, "a", 50), node(3, "b", 3), node(4, "c", 1)}, []int{50, 50, 75, 25}},
+		{"a zone that is too small", 3, []placement.Node{node(1, "a", 1), node(2, "b", 50), node(3, "b", 25), node(4, "b", 25)}, []int{100, 100, 50, 50}},
+		{"fewer nodes than places", 3, []placement.Node{node(1, "a", 1), node(2, "b", 50)}, []int{100, 100}},
+		{"weights of 64 bits", 1, []placement.Node{node(1, "a", 1<<63), node(2, "a", 1<<62), node(3, "a", 1<<62)}, []int{50, 25, 25}},
 	} {
 		in := placement.Input{Nodes: c.nodes, Redundancy: c.redundancy, Partitions: 100}
 		if got := placement.Quotas(in); !slices.Equal(got, c.want) {
@@ -54,4 +54,8 @@ func TestScatter(t *testing.T) {
 			t.Errorf("node %d shares its partitions with %d nodes and %d first spares", n.ID, len(others)-1, len(spares))
 		}
 	}
+}
+
+func node(id uint32, zone string, weight uint64) placement.Node {
+	return placement.Node{ID: id, Zone: zone, Weight: weight}
 }

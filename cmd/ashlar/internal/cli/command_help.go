@@ -14,7 +14,7 @@ import (
 var commonFlags = map[string][]string{
 	"ashlar server":          {"listen", "s3-listen", "base-port", "join", "token", "code", "https-cert", "https-key", "root-key-file", "notify"},
 	"ashlar s3":              {"listen", "join", "token", "key-file", "https-cert", "https-key", "s3-url", "allow-public"},
-	"ashlar metaserver":      {"dir", "listen", "bootstrap", "join", "token", "require-keys", "root-key-file"},
+	"ashlar metaserver":      {"dir", "listen", "bootstrap", "join", "token", "zone", "require-keys", "root-key-file"},
 	"ashlar blockserver":     {"data", "listen", "metaservers", "join", "token", "zone", "root-key-file"},
 	"ashlar bucket create":   commonBucketFlags,
 	"ashlar bucket set":      commonBucketFlags,

@@ -6,8 +6,9 @@
 //
 // Invariants, by name:
 //   - Stateless: each step follows from the state of the cluster, so a run can be killed and repeated.
-//   - One for one: each drained unencrypted node needs its own encrypted replacement node in the same zone.
-//   - One zone at a time: zones are converted in sequence, so at most one machine is moving its metaserver to an
+//   - One for one: each drained unencrypted node needs its own encrypted replacement node on the same machine. For
+//     separate blockservers, a zone counts as a machine.
+//   - One machine at a time: they are converted in sequence, so at most one machine is moving its metaserver to an
 //     encrypted disk.
 //   - Successor first: no node is removed, and no disk is reported as safe to erase, while a machine still lacks its
 //     replacement, encrypted metaserver.
@@ -20,6 +21,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -77,10 +79,10 @@ func (v view) find(is func(*pb.NodeInfo) bool) (found []*pb.NodeInfo) {
 	return slices.DeleteFunc(slices.Clone(v.nodes), func(n *pb.NodeInfo) bool { return !is(n) })
 }
 
-// findTakers returns the encrypted nodes of a zone that can take copies.
-func (v view) findTakers(zone string) []*pb.NodeInfo {
+// findTakers returns the encrypted nodes of a machine that can take copies.
+func (v view) findTakers(machine string) []*pb.NodeInfo {
 	return v.find(func(n *pb.NodeInfo) bool {
-		return !isPlain(n) && isIn(n, joining, up) && n.GetNode().GetZone() == zone && n.GetNode().GetReachable()
+		return !isPlain(n) && isIn(n, joining, up) && topology.MachineOf(n.GetNode()) == machine && n.GetNode().GetReachable()
 	})
 }
 
@@ -94,23 +96,23 @@ func (v view) findReplaced() []*pb.NodeInfo {
 	})
 }
 
-// countSpares returns how many unencrypted nodes of a zone can be drained now.
-func (v view) countSpares(zone string) int {
+// countSpares returns how many unencrypted nodes of a machine can be drained now.
+func (v view) countSpares(machine string) int {
 	replaced := v.findReplaced()
 	if n := len(v.layouts); (n == 1 || n > keptLayouts) && v.layouts[n-1].GetLayoutVersion() > 1 {
 		// The layout history is incomplete, so assume that every draining or removed unencrypted node has used up an
 		// encrypted replacement.
 		replaced = v.find(func(n *pb.NodeInfo) bool { return isPlain(n) && isIn(n, draining, drained, removed) })
 	}
-	replaced = slices.DeleteFunc(replaced, func(n *pb.NodeInfo) bool { return n.GetNode().GetZone() != zone })
-	return max(len(v.findTakers(zone))-len(replaced), 0)
+	replaced = slices.DeleteFunc(replaced, func(n *pb.NodeInfo) bool { return topology.MachineOf(n.GetNode()) != machine })
+	return max(len(v.findTakers(machine))-len(replaced), 0)
 }
 
 // findMovingMember returns an unencrypted metaserver that `ashlar server` may still move off the disk of n; nil if
 // there is none.
 func (v view) findMovingMember(n *pb.BlockNode) *pb.MetaMember {
 	for _, m := range v.members {
-		isBeside := m.GetMachine() == n.GetZone() ||
+		isBeside := m.GetMachine() == topology.MachineOf(n) ||
 			hostport.Host(m.GetClientAddress()) == hostport.Host(n.GetAddress()) && !hostport.IsLoopback(n.GetAddress())
 		if m.GetEncryption() == nil && m.GetMachine() != "" && isBeside {
 			return m
@@ -142,7 +144,7 @@ func (v view) next() step {
 		return s
 	}
 	for _, n := range plain {
-		if changes := v.planZone(n.GetNode().GetZone(), plain); len(changes) > 0 {
+		if changes := v.planMachine(topology.MachineOf(n.GetNode()), plain); len(changes) > 0 {
 			return step{changes: changes}
 		}
 	}
@@ -167,7 +169,7 @@ func (v view) finishDrains(plain []*pb.NodeInfo) (s step, found bool) {
 		case !isIn(info, drained):
 		case v.findMovingMember(n) == nil:
 			return step{removeNode: n.GetNode()}, true
-		case len(v.findTakers(n.GetZone())) == 0:
+		case len(v.findTakers(topology.MachineOf(n))) == 0:
 			return step{needs: describeMissingSuccessor(v.findMovingMember(n))}, true
 		default:
 			waits = append(waits, fmt.Sprintf("node %d is drained; its machine releases it when all metaservers respond, and none is left on that disk", n.GetNode()))
@@ -176,18 +178,18 @@ func (v view) finishDrains(plain []*pb.NodeInfo) (s step, found bool) {
 	return step{waits: strings.Join(waits, "; ")}, len(waits) > 0
 }
 
-// planZone replaces the unencrypted nodes of a zone with encrypted ones in one layout change, so that blocks move only
+// planMachine replaces the unencrypted nodes of a machine with encrypted ones in one layout change, so that blocks move only
 // once.
-func (v view) planZone(zone string, plain []*pb.NodeInfo) (changes []*pb.NodeChange) {
-	for spares := min(v.countSpares(zone), state.MaxLayoutChanges/2); len(plain) > 0 && len(changes) < spares; plain = plain[1:] {
-		if n := plain[0].GetNode(); n.GetZone() == zone && !isIn(plain[0], joining) {
+func (v view) planMachine(machine string, plain []*pb.NodeInfo) (changes []*pb.NodeChange) {
+	for spares := min(v.countSpares(machine), state.MaxLayoutChanges/2); len(plain) > 0 && len(changes) < spares; plain = plain[1:] {
+		if n := plain[0].GetNode(); topology.MachineOf(n) == machine && !isIn(plain[0], joining) {
 			changes = append(changes, &pb.NodeChange{Node: n.GetNode(), Kind: pb.NodeChange_DRAIN})
 		}
 	}
 	if len(changes) == 0 {
 		return nil
 	}
-	for _, n := range v.findTakers(zone) {
+	for _, n := range v.findTakers(machine) {
 		if isIn(n, joining) {
 			changes = append(changes, &pb.NodeChange{Node: n.GetNode().GetNode(), Kind: pb.NodeChange_ADD})
 		}
@@ -238,7 +240,7 @@ func describeMissingDisks(plain []*pb.NodeInfo) string {
 	var names []string
 	for _, info := range plain[:min(len(plain), maxNamed)] {
 		name := fmt.Sprintf("node %d", info.GetNode().GetNode())
-		if zone := info.GetNode().GetZone(); zone != "" {
+		if zone := topology.MachineOf(info.GetNode()); zone != "" {
 			name += " in " + protocol.Quote(zone)
 		}
 		names = append(names, name)

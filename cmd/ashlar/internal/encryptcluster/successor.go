@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -28,12 +29,12 @@ func FindUnfinishedMove(status *pb.ClusterStatus) string {
 			working = 1
 		}
 		mayBeOfMachine := e.GetState() == pb.EncryptionState_ENCRYPTION_STATE_ENCRYPTED && !n.GetAnswered() && len(machines) > 0
-		if n.GetState() != removed && n.GetZone() != "" && (e.GetOfMachine() || mayBeOfMachine) {
+		if n.GetState() != removed && topology.MachineOf(n) != "" && (e.GetOfMachine() || mayBeOfMachine) {
 			disks[findMachineOf(n, members, machines)] += working
 		}
 	}
 	for _, machine := range slices.Sorted(maps.Keys(disks)) {
-		wanted := metaserver.Wanted(members, machine)
+		wanted := metaserver.WantedInZones(members, status.GetNodes(), machine)
 		needsVote := wanted > 1 || len(machines)+unlabeled >= safeVoters
 		places, ready := max(disks[machine], 1), 0
 		for _, m := range members {
@@ -79,15 +80,17 @@ func listMachines(members []*pb.MetaMember) (machines map[string]bool, unlabeled
 	return machines, unlabeled
 }
 
-// findMachineOf returns the name of a node's machine. That is its zone, unless an operator has given it another one.
+// findMachineOf returns the name of a node's machine. If it has registered none, that is its zone, unless an operator has
+// given it another one.
 func findMachineOf(n *pb.BlockNode, members []*pb.MetaMember, machines map[string]bool) string {
-	if machines[n.GetZone()] || hostport.IsLoopback(n.GetAddress()) && len(machines) > 1 {
-		return n.GetZone()
+	sharesHost := hostport.IsLoopback(n.GetAddress()) && len(machines) > 1
+	if n.GetMachine() != "" || machines[n.GetZone()] || sharesHost {
+		return topology.MachineOf(n)
 	}
 	for _, m := range members {
 		if m.GetMachine() != "" && hostport.Host(m.GetClientAddress()) == hostport.Host(n.GetAddress()) {
 			return m.GetMachine()
 		}
 	}
-	return n.GetZone()
+	return topology.MachineOf(n)
 }

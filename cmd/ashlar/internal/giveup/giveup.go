@@ -15,6 +15,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/health/damage"
 	"github.com/ashlar/ashlar/internal/health/verdict"
 	"github.com/ashlar/ashlar/internal/network/hostport"
@@ -117,12 +118,12 @@ func FindMachines(ctx context.Context, c *client.Client, status *pb.ClusterStatu
 // findMachines needs all nodes, also the removed ones.
 func findMachines(status *pb.ClusterStatus, all []*pb.NodeInfo, names []string) (Loss, error) {
 	l := Loss{What: strings.Join(names, " and ")}
-	zones, hosts, err := sortNames(status, all, names)
+	machines, hosts, err := sortNames(status, all, names)
 	if err != nil {
 		return l, err
 	}
 	for _, n := range status.GetNodes() {
-		if !slices.Contains(zones, n.GetZone()) && !slices.Contains(hosts, hostport.Host(n.GetAddress())) {
+		if !slices.Contains(machines, topology.MachineOf(n)) && !slices.Contains(hosts, hostport.Host(n.GetAddress())) {
 			continue
 		}
 		if err := l.addNode(n); err != nil {
@@ -131,7 +132,7 @@ func findMachines(status *pb.ClusterStatus, all []*pb.NodeInfo, names []string) 
 	}
 	for _, member := range status.GetMembers() {
 		switch machine := MachineOf(member); {
-		case !slices.Contains(zones, machine) && !slices.Contains(names, machine):
+		case !slices.Contains(machines, machine) && !slices.Contains(names, machine):
 		case member.GetSilent():
 			l.Members = append(l.Members, member.GetId())
 		default:
@@ -146,7 +147,7 @@ func findMachines(status *pb.ClusterStatus, all []*pb.NodeInfo, names []string) 
 func CheckNames(names, known []string) error {
 	for _, name := range names {
 		if name == "" || !slices.Contains(known, name) {
-			return protocol.Errorf(protocol.NotFound, "nothing was done: there is no machine %s; the column ZONE of `ashlar node list --stale` has the names",
+			return protocol.Errorf(protocol.NotFound, "nothing was done: there is no machine %s; `ashlar node list --stale` has the names, under MACHINE or else ZONE",
 				protocol.Quote(name))
 		}
 	}

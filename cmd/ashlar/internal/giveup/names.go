@@ -6,17 +6,36 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// ResolveNames replaces a host, or the first label of a host name, with the name of its machine, which is the zone of its
-// nodes. It keeps a name that is a zone, or that does not stand for exactly one whole zone. nodes include removed ones.
+// ResolveNames replaces a host, or the first label of a host name, with the name of its machine, and a zone with the
+// names of its machines. It keeps a name that a machine has or had, or that does not stand for exactly one whole machine.
+// nodes include removed ones.
 func ResolveNames(names []string, nodes []*pb.NodeInfo) (resolved []string) {
-	for _, name := range names {
+	for _, name := range expandZones(names, nodes) {
 		resolved = append(resolved, resolveName(name, nodes))
 	}
 	return resolved
+}
+
+// expandZones replaces each zone that no machine was ever named after with its machines.
+func expandZones(names []string, nodes []*pb.NodeInfo) (expanded []string) {
+	for _, name := range names {
+		var machines []string
+		for _, info := range nodes {
+			if n := info.GetNode(); n.GetZone() == name && n.GetState() != pb.NodeState_NODE_STATE_REMOVED {
+				machines = append(machines, topology.MachineOf(n))
+			}
+		}
+		if len(machines) == 0 || slices.ContainsFunc(nodes, func(n *pb.NodeInfo) bool { return topology.MachineOf(n.GetNode()) == name }) {
+			machines = []string{name}
+		}
+		expanded = append(expanded, slices.Compact(slices.Sorted(slices.Values(machines)))...)
+	}
+	return expanded
 }
 
 // MachineOf returns the name of a metaserver's machine, or its host if it has none.
@@ -24,25 +43,25 @@ func MachineOf(m *pb.MetaMember) string {
 	return cmp.Or(m.GetMachine(), hostport.Host(m.GetClientAddress()))
 }
 
-// sortNames returns the zones that names stand for, and the names that are only hosts. It refuses any other name.
-func sortNames(status *pb.ClusterStatus, nodes []*pb.NodeInfo, names []string) (zones, hosts []string, err error) {
-	var knownZones, knownHosts []string
+// sortNames returns the machines that names stand for, and the names that are only hosts. It refuses any other name.
+func sortNames(status *pb.ClusterStatus, nodes []*pb.NodeInfo, names []string) (machines, hosts []string, err error) {
+	var knownMachines, knownHosts []string
 	for _, n := range nodes {
-		knownZones = append(knownZones, n.GetNode().GetZone())
+		knownMachines = append(knownMachines, topology.MachineOf(n.GetNode()))
 		knownHosts = append(knownHosts, hostport.Host(n.GetNode().GetAddress()))
 	}
 	for _, m := range status.GetMembers() {
-		knownZones = append(knownZones, m.GetMachine())
+		knownMachines = append(knownMachines, m.GetMachine())
 		knownHosts = append(knownHosts, MachineOf(m))
 	}
-	for _, name := range names {
-		if zone := resolveName(name, nodes); zone != "" && slices.Contains(knownZones, zone) {
-			zones = append(zones, zone)
+	for _, name := range expandZones(names, nodes) {
+		if machine := resolveName(name, nodes); machine != "" && slices.Contains(knownMachines, machine) {
+			machines = append(machines, machine)
 		} else {
 			hosts = append(hosts, name)
 		}
 	}
-	return zones, hosts, CheckNames(hosts, knownHosts)
+	return machines, hosts, CheckNames(hosts, knownHosts)
 }
 
 func resolveName(name string, nodes []*pb.NodeInfo) string {
@@ -53,22 +72,24 @@ func resolveName(name string, nodes []*pb.NodeInfo) string {
 		case n.GetState() != pb.NodeState_NODE_STATE_REMOVED:
 			members = append(members, n)
 		case isAt(n, name):
-			former = n.GetZone()
+			former = topology.MachineOf(n)
 		}
 	}
-	isZone := func(zone string) bool {
-		return slices.ContainsFunc(members, func(n *pb.BlockNode) bool { return n.GetZone() == zone })
+	isMachine := func(machine string) bool {
+		return slices.ContainsFunc(members, func(n *pb.BlockNode) bool { return topology.MachineOf(n) == machine })
 	}
 	at := slices.IndexFunc(members, func(n *pb.BlockNode) bool { return isAt(n, name) })
 	switch {
-	case isZone(name), at < 0 && isZone(former):
+	case isMachine(name), at < 0 && isMachine(former):
 		return name
 	case at < 0:
 		return former
-	case slices.ContainsFunc(members, func(n *pb.BlockNode) bool { return isAt(n, name) != (n.GetZone() == members[at].GetZone()) }):
+	case slices.ContainsFunc(members, func(n *pb.BlockNode) bool {
+		return isAt(n, name) != (topology.MachineOf(n) == topology.MachineOf(members[at]))
+	}):
 		return name
 	}
-	return members[at].GetZone()
+	return topology.MachineOf(members[at])
 }
 
 func isAt(n *pb.BlockNode, name string) bool {

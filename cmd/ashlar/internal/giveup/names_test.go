@@ -68,3 +68,22 @@ func TestSeparateRolesAreFoundByTheirHost(t *testing.T) {
 		}
 	}
 }
+
+func TestAMachineIsNotItsWholeZone(t *testing.T) {
+	status := &pb.ClusterStatus{Nodes: []*pb.BlockNode{
+		{Node: 1, Zone: "home", Machine: "home", Address: "a:1"},
+		{Node: 2, Zone: "home", Machine: "second", Address: "b:1"},
+		{Node: 3, Zone: "rack", Machine: "c", Address: "c:1"},
+		{Node: 4, Zone: "rack", Machine: "d", Address: "d:1"},
+		{Node: 5, Zone: "shed", Machine: "e", Address: "e:1"},
+	}}
+	all := []*pb.NodeInfo{{Node: &pb.BlockNode{Node: 6, Zone: "shed", Machine: "shed", Address: "f:1", State: pb.NodeState_NODE_STATE_REMOVED}}}
+	for _, n := range status.GetNodes() {
+		all = append(all, &pb.NodeInfo{Node: n})
+	}
+	for name, want := range map[string]string{"home": "[1]", "a": "[1]", "second": "[2]", "b": "[2]", "rack": "[3 4]", "shed": "[]"} {
+		if loss, err := findMachines(status, all, []string{name}); err != nil || fmt.Sprint(loss.Nodes) != want {
+			t.Errorf("%s has the nodes %v, want %s: %v", name, loss.Nodes, want, err)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"strconv"
@@ -15,6 +16,8 @@ type Node struct {
 	Node    uint32 `json:"node"`
 	Address string `json:"address"`
 	Zone    string `json:"zone"`
+	// Machine is absent if the node has registered none, or if its machine is named after its zone.
+	Machine string `json:"machine,omitempty"`
 	// State is "joining", "up", "down", "maintenance", "draining", "drained" or "removed". Away: the node is down for
 	// so long that its blocks are re-replicated on other nodes.
 	State            string `json:"state"`
@@ -95,7 +98,8 @@ func NodesOf(list []*pb.NodeInfo) []Node {
 	for _, i := range list {
 		n := i.GetNode()
 		out = append(out, Node{
-			Node: n.GetNode(), Address: n.GetAddress(), Zone: n.GetZone(), State: stateText(n.GetState()), StateSinceUnixMs: i.GetStateSinceUnixMs(),
+			Node: n.GetNode(), Address: n.GetAddress(), Zone: n.GetZone(), Machine: machineBesideZone(n),
+			State: stateText(n.GetState()), StateSinceUnixMs: i.GetStateSinceUnixMs(),
 			Away: i.GetAway(), Suspect: n.GetSuspect(), Incarnation: n.GetIncarnation(), Weight: i.GetWeight(), Places: i.GetPlaces(),
 			CapacityBytes: n.GetCapacityBytes(), Copies: i.GetCopies(), CommittedBytes: i.GetCopiesStoredBytes(), OwedDeletes: i.GetOwedDeletes(),
 			CriticalBlocks: i.GetCriticalBlocks(), Answers: n.GetReachable(), UsedBytes: i.GetObservedUsedBytes(), FreeBytes: i.GetObservedFreeBytes(),
@@ -217,4 +221,14 @@ func LayoutsOf(list []*pb.LayoutEvent) []Layout {
 		out = append(out, l)
 	}
 	return out
+}
+
+// MachineName returns the name by which commands know the node's machine.
+func (n Node) MachineName() string { return cmp.Or(n.Machine, n.Zone) }
+
+func machineBesideZone(n *pb.BlockNode) string {
+	if n.GetMachine() == n.GetZone() {
+		return ""
+	}
+	return n.GetMachine()
 }

@@ -170,6 +170,8 @@ type Blockserver struct {
 	Node    uint32 `json:"node"`
 	Address string `json:"address"`
 	Zone    string `json:"zone"`
+	// Machine is as in Node.
+	Machine string `json:"machine,omitempty"`
 	// State is "joining", "up", "down" and so on.
 	State string `json:"state"`
 	// Reachable: the leader gets responses from the blockserver at this moment.
@@ -269,7 +271,7 @@ func StatusOf(s *pb.ClusterStatus) Status {
 	}
 	for _, n := range s.GetNodes() {
 		out.Blockservers = append(out.Blockservers, Blockserver{
-			Node: n.GetNode(), Address: n.GetAddress(), Zone: n.GetZone(), State: stateText(n.GetState()),
+			Node: n.GetNode(), Address: n.GetAddress(), Zone: n.GetZone(), Machine: machineBesideZone(n), State: stateText(n.GetState()),
 			Reachable: n.GetReachable(), Suspect: n.GetSuspect(), CapacityBytes: n.GetCapacityBytes(),
 			UsedBytes: n.GetUsedBytes(), Incarnation: n.GetIncarnation(), Full: n.GetFull(),
 			SilentSinceUnixMs: n.GetSilentSinceUnixMs(), BadDisks: n.GetBadDisks(), Encryption: encryptionText(n.GetEncryption()),

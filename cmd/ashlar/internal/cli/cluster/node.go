@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -80,7 +81,20 @@ func printNodes(a *app.App, nodes []report.Node, folders nodeFolders) error {
 			text.Size(n.UsedBytes), text.Size(n.FreeBytes), text.Size(n.CapacityBytes), folders.summarize(n.Node), cmdutil.TextOrDash(n.WaitsFor),
 		})
 	}
-	return a.Screen.PrintTable(rows)
+	return a.Screen.PrintTable(addMachineColumn(rows, nodes))
+}
+
+// addMachineColumn puts the machines of the nodes after their zones, unless each machine is named after its zone.
+func addMachineColumn(rows [][]string, nodes []report.Node) [][]string {
+	if !slices.ContainsFunc(nodes, func(n report.Node) bool { return n.Machine != "" }) {
+		return rows
+	}
+	at := slices.Index(rows[0], "ZONE") + 1
+	rows[0] = slices.Insert(rows[0], at, "MACHINE")
+	for i, n := range nodes {
+		rows[i+1] = slices.Insert(rows[i+1], at, cmdutil.TextOrDash(n.MachineName()))
+	}
+	return rows
 }
 
 func printNode(ctx context.Context, a *app.App, c *admin.Client, node uint32) error {

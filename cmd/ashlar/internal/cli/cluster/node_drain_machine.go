@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
 	"github.com/ashlar/ashlar/internal/cluster/decommission"
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -27,22 +28,22 @@ func drainMachines(ctx context.Context, a *app.App, names []string, wait bool) e
 	if err != nil {
 		return err
 	}
-	zones := giveup.ResolveNames(names, all)
+	machines := giveup.ResolveNames(names, all)
 	var known []string
 	var nodes []uint32
 	var changes []*pb.NodeChange
 	for _, info := range all {
 		n := info.GetNode()
-		known = append(known, n.GetZone())
+		known = append(known, topology.MachineOf(n))
 		switch state := n.GetState(); {
-		case !slices.Contains(zones, n.GetZone()), state == pb.NodeState_NODE_STATE_REMOVED, state == pb.NodeState_NODE_STATE_DRAINED:
+		case !slices.Contains(machines, topology.MachineOf(n)), state == pb.NodeState_NODE_STATE_REMOVED, state == pb.NodeState_NODE_STATE_DRAINED:
 		case state == pb.NodeState_NODE_STATE_DRAINING:
 			nodes = append(nodes, n.GetNode())
 		default:
 			nodes, changes = append(nodes, n.GetNode()), append(changes, &pb.NodeChange{Node: n.GetNode(), Kind: pb.NodeChange_DRAIN})
 		}
 	}
-	if err := giveup.CheckNames(zones, known); err != nil {
+	if err := giveup.CheckNames(machines, known); err != nil {
 		return err
 	}
 	if len(changes) == 0 {

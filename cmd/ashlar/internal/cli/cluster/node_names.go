@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -76,15 +77,15 @@ func isFolderOf(typed, folder string) bool {
 	return typed != "" && (filepath.Clean(typed) == folder || filepath.Join(typed, disks.BlocksFolder) == folder)
 }
 
-// machineOf returns the host of a node. On loopback, its zone says more, which `ashlar server` names after the machine.
+// machineOf returns the host of a node. On loopback, the name of its machine says more.
 func machineOf(n *pb.BlockNode) string {
-	if hostport.IsLoopback(n.GetAddress()) && n.GetZone() != "" {
-		return n.GetZone()
+	if hostport.IsLoopback(n.GetAddress()) && topology.MachineOf(n) != "" {
+		return topology.MachineOf(n)
 	}
 	return hostport.Host(n.GetAddress())
 }
 
-// findNode returns the number of the one node that name stands for: its number, address, host or zone, its folder, or
+// findNode returns the number of the one node that name stands for: its number, address, host, machine or zone, its folder, or
 // MACHINE:FOLDER.
 func findNode(ctx context.Context, a *app.App, name string) (uint32, error) {
 	if strings.Trim(name, "-0123456789") == "" {
@@ -104,7 +105,12 @@ func matchNode(nodes []report.Node, name string, readFolders func([]report.Node)
 	} else if before, after, found := strings.Cut(name, ":/"); found {
 		machine, folder = before, "/"+after
 	}
+	// The first machine of a zone is named after it, and then the name means that machine.
+	isMachine := slices.ContainsFunc(nodes, func(n report.Node) bool { return machine != "" && n.MachineName() == machine })
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n report.Node) bool {
+		if isMachine {
+			return n.MachineName() != machine && hostport.Host(n.Address) != machine
+		}
 		return machine != "" && !slices.Contains([]string{n.Address, hostport.Host(n.Address), n.Zone}, machine)
 	})
 	if folder != "" {

@@ -63,7 +63,7 @@ func nodeRemoveCommand(a *app.App) *cobra.Command {
 		"machine, beside its server. It then needs --accept-loss, because the last changes may be lost.\n" +
 		"While there is a quorum, a machine's host name, or its first label, also names it."
 	cmd.Example = "  ashlar node drain 4 --wait\n  ashlar node remove 4\n  ashlar node remove --machine host3"
-	acceptMachines(cmd, "`names` of lost or stopped machines, as in the column ZONE of ashlar node list", func(ctx context.Context, names []string) error {
+	acceptMachines(cmd, "`names` of lost or stopped machines, as under MACHINE or else ZONE in ashlar node list", func(ctx context.Context, names []string) error {
 		return giveUpMachines(ctx, a, names, loss)
 	})
 	cmd.Flags().BoolVar(&loss, "accept-loss", false, "remove it even if blocks are left with too few copies, or none")

@@ -283,7 +283,9 @@ func printStatus(ctx context.Context, a *app.App, s report.Status, folders nodeF
 	a.Screen.Printf("\n")
 	var nodes []report.Node
 	for _, b := range s.Blockservers {
-		nodes = append(nodes, report.Node{Node: b.Node, Address: b.Address, State: b.State, Answers: b.Reachable && s.IsFromLeader()})
+		nodes = append(nodes, report.Node{
+			Node: b.Node, Address: b.Address, Zone: b.Zone, Machine: b.Machine, State: b.State, Answers: b.Reachable && s.IsFromLeader(),
+		})
 	}
 	folders.complete(ctx, a, nodes...)
 	rows = [][]string{{"BLOCKSERVER", "ADDRESS", "ZONE", "STATE", "ANSWERS", "COMMITTED", "USED", "FREE", "CAPACITY", "FOLDER"}}
@@ -298,7 +300,7 @@ func printStatus(ctx context.Context, a *app.App, s report.Status, folders nodeF
 			text.Size(b.CommittedBytes), used, free, text.Size(b.CapacityBytes), folders.summarize(b.Node),
 		})
 	}
-	return a.Screen.PrintTable(rows)
+	return a.Screen.PrintTable(addMachineColumn(rows, nodes))
 }
 
 // printFindings prints a summary above the figures: the most serious problem, how to see

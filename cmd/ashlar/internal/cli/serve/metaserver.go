@@ -83,6 +83,7 @@ func (m *metaserverFlags) bind(f *pflag.FlagSet) {
 	f.StringVar(&m.cfg.ClientAdvertise, "client-advertise", "", "`address` to advertise for the client port (default: the listen address)")
 	f.StringVar(&m.cfg.RaftAdvertise, "raft-advertise", "", "`address` to advertise for the Raft port (default: the listen address)")
 	f.StringVar(&m.cfg.AdminAdvertise, "admin-advertise", "", "`address` to advertise for the admin port (default: the listen address)")
+	f.StringVar(&m.cfg.Zone, "zone", "", "`name` of this server's site or rack (default: that of the blockservers on its machine)")
 	f.BoolVar(&m.cfg.Bootstrap, "bootstrap", false, "make a new cluster if the folder is empty")
 	f.BoolVar(&m.format, "format", false, "use an empty folder: it is new, and neither mistyped nor that of a missing disk")
 	f.StringSliceVar(&m.cfg.Join, "join", nil,

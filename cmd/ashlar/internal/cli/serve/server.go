@@ -91,7 +91,8 @@ func (f *serverFlags) bind(flags *pflag.FlagSet) {
 	flags.StringSliceVar(&f.cfg.Peers, "peers", nil, "`hosts` that form the cluster, the same list on each; replaces --join and --token")
 	flags.StringVar(&f.clusterSecretFile, "cluster-secret-file", "",
 		"`file` with the secret of --peers, at least 32 random characters (default: $"+clusterSecretVariable+")")
-	flags.StringVar(&f.cfg.Zone, "zone", "", "`name` of this machine; the copies of a block go to different zones (default: its name at the first start)")
+	flags.StringVar(&f.cfg.Zone, "zone", "",
+		"`name` of this machine's site or rack; copies and voters go to different zones (default: a zone of its own)")
 	flags.BoolVar(&f.cfg.Format, "format", false, "use empty folders as new disks, although other disks were there or are missing")
 	flags.StringSliceVar(&f.cfg.Lost, "lost", nil, "`ids` of disks, or names of other machines, that are permanently lost; the cluster continues without them")
 	flags.BoolVar(&f.cfg.AcceptLoss, "accept-loss", false, "continue without what --lost names, even if that damages objects or loses acknowledged changes")

@@ -65,9 +65,7 @@ func findMachines(f *facts) (machines []*machine) {
 		if n.State == "removed" {
 			continue
 		}
-		// Match nodes to a machine by zone: `ashlar server` uses one name both as its metaserver's label and as its
-		// nodes' zone. A fourth machine runs no metaserver.
-		k := key{survival.HostOf(n.Address), n.Zone}
+		k := key{survival.HostOf(n.Address), n.Node.MachineName()}
 		if !hasLabels {
 			k.label = ""
 		}

@@ -33,7 +33,7 @@ func replaceMachine(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	result, err := giveup.Machines(r.Context(), r.Direct, []string{n.Zone}, false)
+	result, err := giveup.Machines(r.Context(), r.Direct, []string{n.MachineName()}, false)
 	if err != nil {
 		return explainRefusal(result, err)
 	}

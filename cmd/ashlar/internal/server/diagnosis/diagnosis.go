@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -137,7 +138,7 @@ func (j *judge) explainMachine(name string) {
 		}
 	}
 	for _, n := range j.nodes() {
-		if n.GetZone() == name {
+		if topology.MachineOf(n) == name {
 			j.explain(machineSubject(name), Disk{Node: n.GetNode()})
 		}
 	}

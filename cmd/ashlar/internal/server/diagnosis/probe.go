@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/internal/network/pathcheck"
 	"github.com/ashlar/ashlar/internal/text/namelist"
@@ -112,7 +113,7 @@ func (f Facts) listTargets() (all []*target) {
 		return all
 	}
 	for _, n := range f.nodes() {
-		add(n.GetZone(), f.IsFromLeader() && !n.GetReachable(), n.GetAddress())
+		add(topology.MachineOf(n), f.IsFromLeader() && !n.GetReachable(), n.GetAddress())
 	}
 	return filter(all, func(t *target) bool {
 		// A zone may be a rack. Its hosts do not fail together.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/health/verdict"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -26,7 +27,9 @@ func (j *judge) askRemove(machines ...string) verdict.Verdict {
 		return verdict.Verdict{Action: verdict.Refuse}
 	}
 	f := j.describeForVerdict()
-	nodeResponds := func(n *pb.BlockNode) bool { return slices.Contains(machines, n.GetZone()) && n.GetReachable() }
+	nodeResponds := func(n *pb.BlockNode) bool {
+		return slices.Contains(machines, topology.MachineOf(n)) && n.GetReachable()
+	}
 	memberResponds := func(m *pb.MetaMember) bool { return slices.Contains(machines, m.GetMachine()) && !m.GetSilent() }
 	responds := slices.ContainsFunc(j.nodes(), nodeResponds) || slices.ContainsFunc(j.Status.GetMembers(), memberResponds)
 	f.IsNamedAlive = j.IsFromLeader() && responds

@@ -1,6 +1,7 @@
 package disks
 
 import (
+	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -19,8 +20,12 @@ type Record struct {
 	// Revision is incremented by every change to the record. A disk that was offline has a copy with a lower revision.
 	Revision uint64      `json:"revision"`
 	Machine  protocol.ID `json:"machine"`
-	// Name is the zone of the blockservers, and the label of the metaservers.
+	// Name is the machine of the blockservers, and the label of the metaservers.
 	Name string `json:"name"`
+	// OtherZone is the zone of the blockservers, unless that is Name.
+	OtherZone string `json:"zone,omitempty"`
+	// WantsZoneAsName means that the zone has changed, and the machine takes its name if no other machine has it.
+	WantsZoneAsName bool `json:"wants_zone_as_name,omitempty"`
 	// Cluster is zero until the machine has founded or joined one.
 	Cluster protocol.ID `json:"cluster,omitzero"`
 	// Host is where other machines dialed this one at its last start.
@@ -99,6 +104,17 @@ func (r Record) Clone() Record {
 	r.Disks, r.Lost, r.LostMachines = slices.Clone(r.Disks), slices.Clone(r.Lost), slices.Clone(r.LostMachines)
 	r.hanging = slices.Clone(r.hanging)
 	return r
+}
+
+// Zone returns the zone of the blockservers.
+func (r Record) Zone() string { return cmp.Or(r.OtherZone, r.Name) }
+
+// SetNames sets the name and the zone of the machine.
+func (r *Record) SetNames(name, zone string) {
+	r.Name, r.OtherZone = name, zone
+	if zone == name {
+		r.OtherZone = ""
+	}
 }
 
 // Describe names the machine and its cluster in a message.

@@ -43,7 +43,7 @@ type Config struct {
 	Listen, Advertise string
 	// BasePort is the lowest port. 0 chooses free ports, for a machine that runs only once.
 	BasePort int
-	// Zone overrides the machine's name, which is also its failure domain.
+	// Zone is the machine's failure domain, and its name unless another machine has that (name.go).
 	Zone string
 	// Join has admin addresses of a cluster, or only their hosts. Token is a join token of the
 	// role admin. A new machine founds a cluster unless they are set.

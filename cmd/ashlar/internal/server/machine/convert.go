@@ -8,6 +8,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/encryptcluster"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -84,7 +85,7 @@ func (m *Machine) hasWorkingEncryptedDisk() bool {
 // mayMoveMetaserver reports whether it is this machine's turn to remove a member from the Raft group. The group must be
 // complete. Machines that are ready at the same time proceed in name order.
 func mayMoveMetaserver(status *pb.ClusterStatus, machine string) bool {
-	voters, zones := 0, map[string]bool{}
+	voters, machines := 0, map[string]bool{}
 	for _, member := range status.GetMembers() {
 		other := member.GetMachine()
 		isDue := member.GetEncryption() == nil && other != "" && slices.ContainsFunc(nodesIn(status, other), func(n *pb.BlockNode) bool {
@@ -99,10 +100,10 @@ func mayMoveMetaserver(status *pb.ClusterStatus, machine string) bool {
 	}
 	for _, n := range status.GetNodes() {
 		if n.GetReachable() && n.GetState() != pb.NodeState_NODE_STATE_REMOVED {
-			zones[n.GetZone()] = true
+			machines[topology.MachineOf(n)] = true
 		}
 	}
-	return voters >= ports.MaxMetaservers || len(zones) < ports.MaxMetaservers
+	return voters >= ports.MaxMetaservers || len(machines) < ports.MaxMetaservers
 }
 
 func (m *Machine) recordReplaced(d *disks.Disk) error {

@@ -18,6 +18,7 @@
 // one (convert.go). A machine that has joined again with empty disks removes its former nodes (predecessor.go).
 // With peers, a disk whose node was removed joins again at the next start (rejoin.go).
 // Health checks can ask whether new disks are filled (filling.go), and whether the machine may stop (maintenance.go).
+// The machine's name is its zone, unless another machine has that name (name.go).
 // Metadata disks have no blockserver, and take over the metaservers (metadatadisk.go).
 //
 // No second cluster is bootstrapped: not if a disk has a marker, not in a folder that held a cluster's disk, and not at an

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -109,7 +110,7 @@ func (m *Machine) isAlone(status *pb.ClusterStatus) bool {
 func (m *Machine) isHere(n *pb.BlockNode) bool {
 	r := m.disks.Record()
 	return slices.ContainsFunc(r.Disks, func(e disks.Entry) bool { return m.isNodeOf(e, n) }) ||
-		n.GetZone() == r.Name && (m.cfg.BasePort == 0 || m.hasAddress(n.GetAddress(), disks.Max, ports.Block))
+		topology.MachineOf(n) == r.Name && (m.cfg.BasePort == 0 || m.hasAddress(n.GetAddress(), disks.Max, ports.Block))
 }
 
 // isMemberHere is isHere for a metaserver.

@@ -284,9 +284,9 @@ func (m *Machine) askRemainingNodes(ctx context.Context, q verdict.Request, sour
 		return backup, nil, protocol.Errorf(protocol.Unavailable, "nothing was done: the metaserver on %s has stopped; run `ashlar doctor`", source.Path)
 	}
 	entries := m.disks.Record().Disks
-	backup, silent, err = s.FindNewestBackup(ctx, func(node uint32, zone string) bool {
+	backup, silent, err = s.FindNewestBackup(ctx, func(node uint32, machine string) bool {
 		isNamedDisk := slices.ContainsFunc(entries, func(e disks.Entry) bool { return e.Node == node && slices.Contains(q.Disks, e.ID) })
-		return isNamedDisk || slices.Contains(q.Machines, zone)
+		return isNamedDisk || slices.Contains(q.Machines, machine)
 	})
 	// The blockserver of a disk that works may still be starting.
 	silent = slices.DeleteFunc(silent, func(node uint32) bool {

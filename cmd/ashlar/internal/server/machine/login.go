@@ -15,7 +15,6 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/internal/network/resolve"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
@@ -24,7 +23,6 @@ import (
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
-	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
@@ -133,13 +131,16 @@ func (m *Machine) joinCluster(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var name string
+	var name, zone string
 	err = m.retry(ctx, "the cluster", func(ctx context.Context) (err error) {
-		name, err = m.chooseName(ctx)
+		name, zone, err = m.chooseNames(ctx)
 		return err
 	})
 	if err == nil {
-		err = m.disks.Update(func(r *disks.Record) { r.Cluster, r.Name, r.OwesInvitation = f.Cluster, name, false })
+		err = m.disks.Update(func(r *disks.Record) {
+			r.Cluster, r.OwesInvitation = f.Cluster, false
+			r.SetNames(name, zone)
+		})
 	}
 	if err != nil {
 		return err
@@ -147,35 +148,6 @@ func (m *Machine) joinCluster(ctx context.Context) error {
 	return m.disks.WriteEach(func(d *disks.Disk) error {
 		return errors.Join(os.RemoveAll(d.File(disks.JoinKeyFile)), os.RemoveAll(d.File(disks.CalledFile)))
 	})
-}
-
-// chooseName returns a name that no other machine has. Two machines with one name would count as one.
-// A machine that was wiped takes its old name again.
-func (m *Machine) chooseName(ctx context.Context) (string, error) {
-	r := m.disks.Record()
-	if m.cfg.Zone != "" {
-		return r.Name, nil
-	}
-	c, err := m.openClient(ctx)
-	if err != nil {
-		return "", err
-	}
-	defer c.Close()
-	status, err := c.Status(ctx)
-	for _, n := range status.GetNodes() {
-		// The predecessor may have got its name at another address.
-		if len(m.cfg.Peers) > 0 && n.GetZone() != "" && m.hasAddress(n.GetAddress(), disks.Max, ports.Block) {
-			r.Name = n.GetZone()
-		}
-	}
-	isElsewhere := func(n *pb.BlockNode) bool {
-		return hostport.IsLoopback(m.cfg.Advertise) || hostport.Host(n.GetAddress()) != m.cfg.Advertise
-	}
-	if err != nil || !slices.ContainsFunc(nodesIn(status, r.Name), isElsewhere) {
-		return r.Name, err
-	}
-	suffix := "-" + r.Machine.String()[:4]
-	return r.Name[:min(len(r.Name), protocol.MaxZoneLength-len(suffix))] + suffix, nil
 }
 
 // enroll exchanges a join token for a client certificate for key. node is the identity of the blockserver to bind the
@@ -234,7 +206,7 @@ func (m *Machine) openClientAs(ctx context.Context, cfg client.Config) (*client.
 	if !saved.IsValid(time.Now()) {
 		return nil, protocol.RefusedExpired.Errorf("this machine has no valid login")
 	}
-	cfg.Endpoints, cfg.Cluster, cfg.TLS, cfg.Zone = m.addresses().Client, m.disks.Record().Cluster, m.disks.LoginFiles(path), m.Name()
+	cfg.Endpoints, cfg.Cluster, cfg.TLS, cfg.Zone = m.addresses().Client, m.disks.Record().Cluster, m.disks.LoginFiles(path), m.disks.Record().Zone()
 	if len(cfg.Endpoints) == 0 {
 		return nil, refuse("this machine has no metaserver, and knows no other; name a machine of the cluster with --join")
 	}

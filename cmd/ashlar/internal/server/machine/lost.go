@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/recovery"
 	"github.com/ashlar/ashlar/internal/cluster/livecluster"
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -230,9 +231,9 @@ func (m *Machine) openAsMetaserver(ctx context.Context) (*client.Client, error) 
 	return client.Open(ctx, cfg)
 }
 
-// nodesIn returns the members of a zone.
-func nodesIn(status *pb.ClusterStatus, zone string) []*pb.BlockNode {
+// nodesIn returns the nodes of a machine that have not been removed.
+func nodesIn(status *pb.ClusterStatus, machine string) []*pb.BlockNode {
 	return slices.DeleteFunc(slices.Clone(status.GetNodes()), func(n *pb.BlockNode) bool {
-		return n.GetZone() != zone || n.GetState() == pb.NodeState_NODE_STATE_REMOVED
+		return topology.MachineOf(n) != machine || n.GetState() == pb.NodeState_NODE_STATE_REMOVED
 	})
 }

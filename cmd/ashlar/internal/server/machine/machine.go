@@ -66,6 +66,8 @@ type Machine struct {
 	givingUp, changing, removing sync.Mutex
 	// keptByLock is a node of the predecessor that only object lock keeps in the cluster, or 0. changing guards it.
 	keptByLock uint32
+	// registersAgain is set once, if the blockservers have registered before the feature level kept the name of the machine.
+	registersAgain atomic.Bool
 	// givesUpMachines is set while GiveUp removes machines.
 	givesUpMachines atomic.Bool
 	// supervising is closed when the start has handed all roles to their supervisors.
@@ -139,7 +141,7 @@ func newMachine(cfg Config) *Machine {
 // Close unlocks the disks. Run must have returned.
 func (m *Machine) Close() { m.disks.Close() }
 
-// Name returns the name of the machine. It may change when the machine joins a cluster.
+// Name returns the name of the machine. It may change (name.go).
 func (m *Machine) Name() string { return m.disks.Record().Name }
 
 // Host returns the host that other machines dial; "" on loopback.

@@ -84,7 +84,7 @@ func (m *Machine) open() error {
 	m.warnOfSingleMetadataDisk()
 	m.warnOfVolatileWitness()
 	err = m.disks.Rewrite(func(r *disks.Record) {
-		r.Name = cmp.Or(m.cfg.Zone, r.Name)
+		takeZone(r, m.cfg.Zone)
 		r.OwesInvitation = !hostport.IsLoopback(m.cfg.Advertise) && (r.OwesInvitation || hostport.IsLoopback(r.Host))
 		r.Host = m.cfg.Advertise
 		r.LostMachines = slices.DeleteFunc(r.LostMachines, func(name string) bool { return !slices.Contains(m.cfg.Lost, name) })

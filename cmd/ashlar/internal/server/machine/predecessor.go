@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -77,7 +78,7 @@ func (m *Machine) askForPredecessor(ctx context.Context) (string, error) {
 	status, err := c.Status(ctx)
 	for _, n := range status.GetNodes() {
 		if n.GetState() != pb.NodeState_NODE_STATE_REMOVED && m.hasAddress(n.GetAddress(), disks.Max, ports.Block) {
-			return n.GetZone(), nil
+			return topology.MachineOf(n), nil
 		}
 	}
 	return "", err

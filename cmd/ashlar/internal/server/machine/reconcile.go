@@ -146,8 +146,12 @@ func (m *Machine) adaptRoles(ctx context.Context, status *pb.ClusterStatus) (sta
 		return false, nil
 	}
 	defer m.changing.Unlock()
+	isRenamed, naming := m.followName(status)
+	if isRenamed {
+		return false, nil
+	}
 	hasReleased, removal := m.releaseRemoved(ctx, status)
-	removal = errors.Join(removal, m.removeLost(ctx, status))
+	removal = errors.Join(naming, removal, m.removeLost(ctx, status))
 	if hasReleased {
 		return false, removal
 	}
@@ -214,7 +218,7 @@ func (m *Machine) countWanted(status *pb.ClusterStatus) int {
 	if slices.Contains(drained.Leaving, r.Name) || !drained.NeedsDrained && !slices.ContainsFunc(r.Disks, keepsBlocks) {
 		return 0
 	}
-	return metaserver.Wanted(drained.Staying(status.GetMembers()), r.Name)
+	return metaserver.WantedInZones(drained.Staying(status.GetMembers()), status.GetNodes(), r.Name)
 }
 
 // haveBlockserversStarted reports whether each working disk has a running blockserver that status lists as a node.

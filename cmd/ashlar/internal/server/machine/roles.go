@@ -48,6 +48,9 @@ func (m *Machine) keepRunning(ctx context.Context, d *disks.Disk, role string, r
 		began := time.Now()
 		err := d.Use(func() error {
 			err := m.runOrServeReads(ctx, d, role, run)
+			for errors.Is(err, errRenamed) {
+				err = m.runOrServeReads(ctx, d, role, run)
+			}
 			if err != nil && ctx.Err() == nil {
 				d.NoteFailure()
 			}
@@ -175,6 +178,7 @@ func (m *Machine) hasOtherCA(d *disks.Disk) bool {
 }
 
 func (m *Machine) runBlockserverOnce(ctx context.Context, d *disks.Disk) error {
+	name, isRegisteredAgain := m.Name(), m.registersAgain.Load()
 	s, err := m.startBlockserver(ctx, d)
 	if err != nil {
 		return err
@@ -187,6 +191,9 @@ func (m *Machine) runBlockserverOnce(ctx context.Context, d *disks.Disk) error {
 		if m.runsReadOnly(d, roleBlock) {
 			m.noteTrouble(part{d.ID, roleBlock}, nil)
 			return nil
+		}
+		if name != m.Name() || isRegisteredAgain != m.registersAgain.Load() {
+			return errRenamed
 		}
 		if s.Node() == 0 && m.hasOtherCA(d) {
 			return errOtherCA
@@ -240,7 +247,8 @@ func (m *Machine) startBlockserver(ctx context.Context, d *disks.Disk) (*blockse
 	}
 	start := func(token string) (*blockserver.Server, error) {
 		return blockserver.Start(ctx, blockserver.Config{
-			Listen: m.cfg.listenAddress(ports.Block(e.Slot)), Advertise: m.cfg.address(ports.Block(e.Slot)), Zone: m.Name(),
+			Listen: m.cfg.listenAddress(ports.Block(e.Slot)), Advertise: m.cfg.address(ports.Block(e.Slot)),
+			Zone: m.disks.Record().Zone(), Machine: m.Name(),
 			Join: m.adminAddresses(), Token: token, Direct: &m.local, Keys: m.disks.RoleKeys(d), OuterFolder: d.Encryption, DisksAreEncrypted: m.cfg.DisksAreEncrypted,
 			// Metadata disks have no blockserver, so the first data disk's blockserver reports on their behalf that it
 			// may host a metaserver.
@@ -352,7 +360,7 @@ func (m *Machine) setMetaserver(d *disks.Disk, s *metaserver.Server) {
 }
 
 func (m *Machine) runMetaserver(ctx context.Context, d *disks.Disk, s *metaserver.Server) (err error) {
-	damage := d.RefuseDamagedTable()
+	name, damage := m.Name(), d.RefuseDamagedTable()
 	if s == nil {
 		if damage != nil {
 			return damage
@@ -365,6 +373,9 @@ func (m *Machine) runMetaserver(ctx context.Context, d *disks.Disk, s *metaserve
 		m.tellBlockservers()
 		err = watch(ctx, d, s.Wait, s.Ready(), func() error {
 			m.noteTrouble(part{d.ID, roleMeta}, nil)
+			if name != m.Name() {
+				return errRenamed
+			}
 			return nil
 		})
 		if errors.Is(err, metaserver.ErrRemoved) {

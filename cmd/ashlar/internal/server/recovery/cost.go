@@ -7,6 +7,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/health/damage"
 	"github.com/ashlar/ashlar/internal/health/verdict"
 	"github.com/ashlar/ashlar/internal/text"
@@ -33,9 +34,9 @@ func (s Site) newCost(q verdict.Request, status *pb.ClusterStatus, all []*pb.Nod
 	c := cost{status: status, nodes: s.ListLostNodes(status, q)}
 	for _, n := range all {
 		if n.GetNode().GetState() == pb.NodeState_NODE_STATE_REMOVED {
-			c.former = append(c.former, n.GetNode().GetZone())
+			c.former = append(c.former, topology.MachineOf(n.GetNode()))
 		} else {
-			c.machines = append(c.machines, n.GetNode().GetZone())
+			c.machines = append(c.machines, topology.MachineOf(n.GetNode()))
 		}
 	}
 	for _, member := range status.GetMembers() {

@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/repair"
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/health/readonly"
 	"github.com/ashlar/ashlar/internal/health/verdict"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -34,7 +35,7 @@ func (s Site) IsNodeOf(e disks.Entry, n *pb.BlockNode) bool {
 	if n.GetNode() != e.Node {
 		return false
 	}
-	return n.GetZone() == s.Disks.Record().Name || s.hasAddressOf(e, n)
+	return topology.MachineOf(n) == s.Disks.Record().Name || s.hasAddressOf(e, n)
 }
 
 func (s Site) hasAddressOf(e disks.Entry, n *pb.BlockNode) bool {
@@ -55,7 +56,7 @@ func (s Site) ListNodes(status *pb.ClusterStatus, entries ...disks.Entry) (nodes
 func (s Site) ListLostNodes(status *pb.ClusterStatus, q verdict.Request) []uint32 {
 	nodes := s.ListNodes(status, slices.Concat(s.Disks.Record().Lost, s.listNamed(q))...)
 	for _, n := range status.GetNodes() {
-		if slices.Contains(q.Machines, n.GetZone()) && n.GetState() != pb.NodeState_NODE_STATE_REMOVED {
+		if slices.Contains(q.Machines, topology.MachineOf(n)) && n.GetState() != pb.NodeState_NODE_STATE_REMOVED {
 			nodes = append(nodes, n.GetNode())
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/repair"
 	"github.com/ashlar/ashlar/internal/cluster/livecluster"
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/health/verdict"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol"
@@ -231,14 +232,16 @@ func (p *planner) askLeader(ctx context.Context) error {
 // awaitsProbes reports whether the leader may be too new to know which servers of other machines respond.
 func (p *planner) awaitsProbes(status *pb.ClusterStatus) bool {
 	own := p.Disks.Record().Name
-	isUnprobed := func(n *pb.BlockNode) bool { return n.GetZone() != own && n.GetReachable() && !n.GetAnswered() }
+	isUnprobed := func(n *pb.BlockNode) bool {
+		return topology.MachineOf(n) != own && n.GetReachable() && !n.GetAnswered()
+	}
 	hasOnlyMetaserver := func(name string) bool { return hasLiveMember(status, name) && !p.hasLiveNode(status, name) }
 	return slices.ContainsFunc(status.GetNodes(), isUnprobed) || slices.ContainsFunc(p.request.Machines, hasOnlyMetaserver)
 }
 
 func (p *planner) hasLiveNode(status *pb.ClusterStatus, machine string) bool {
 	isThere := func(n *pb.BlockNode) bool {
-		return n.GetZone() == machine && p.FindLiveNode(status, []uint32{n.GetNode()}) != nil
+		return topology.MachineOf(n) == machine && p.FindLiveNode(status, []uint32{n.GetNode()}) != nil
 	}
 	return slices.ContainsFunc(status.GetNodes(), isThere)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/cluster/livecluster"
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/health/verdict"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -30,7 +31,7 @@ func (p *planner) explainRefusal(v verdict.Verdict) error {
 	case verdict.Responds:
 		return protocol.Errorf(protocol.PreconditionFailed,
 			"--lost would give up node %d of machine %s, but the cluster has a leader, and that node responds at %s. "+
-				"Start without --lost; `ashlar node drain` retires a node that works. %s", p.live.GetNode(), p.live.GetZone(), p.live.GetAddress(), livecluster.Advice)
+				"Start without --lost; `ashlar node drain` retires a node that works. %s", p.live.GetNode(), topology.MachineOf(p.live), p.live.GetAddress(), livecluster.Advice)
 	case verdict.SecondCluster:
 		awaited := slices.DeleteFunc(slices.Clone(missing), func(e disks.Entry) bool { return slices.Contains(p.request.Disks, e.ID) })
 		return refuse("a cluster was created on a disk that is missing, so a second one is not created. Mount and name %s. If it is lost permanently, this starts a new cluster:\n\n  %s\n",

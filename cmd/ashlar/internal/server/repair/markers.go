@@ -10,6 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/internal/security/securerandom"
@@ -164,7 +165,8 @@ func deriveRecord(unmarked []unmarkedDisk) disks.Record {
 		for _, member := range u.meta.Metaservers {
 			if member.GetId() == u.meta.ID {
 				e.Meta = disks.MetaEntry{Number: r.FreeMetaNumber(), ID: u.meta.ID}
-				r.Cluster, r.Name, r.Host = u.cluster, member.GetMachine(), hostport.Host(member.GetClientAddress())
+				r.Cluster, r.Host = u.cluster, hostport.Host(member.GetClientAddress())
+				r.SetNames(member.GetMachine(), topology.ZoneOf(member.GetMachine(), u.meta.Nodes))
 			}
 		}
 		r.Disks = append(r.Disks, e)
@@ -186,7 +188,7 @@ func (u unmarkedDisk) knowsServerOutside(r disks.Record) bool {
 	}
 	for i, n := range u.meta.Nodes {
 		number := uint32(i + 1)
-		isHere := n.GetZone() == r.Name && n.GetState() != pb.NodeState_NODE_STATE_REMOVED
+		isHere := topology.MachineOf(n) == r.Name && n.GetState() != pb.NodeState_NODE_STATE_REMOVED
 		isListed := slices.ContainsFunc(r.Disks, func(e disks.Entry) bool { return e.Node == number })
 		if isHere && !isListed {
 			return true

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/health/metadamage"
 	"github.com/ashlar/ashlar/internal/health/verdict"
 	"github.com/ashlar/ashlar/metaserver"
@@ -69,7 +70,7 @@ func DescribeDisk(e disks.Entry, state verdict.DiskState) verdict.Disk {
 func hasOtherNodes(c metaserver.Condition, r disks.Record) bool {
 	for i, n := range c.Nodes {
 		isRecorded := slices.ContainsFunc(slices.Concat(r.Disks, r.Lost), func(e disks.Entry) bool { return int(e.Node) == i+1 })
-		isHere := isRecorded || n.GetZone() == r.Name
+		isHere := isRecorded || topology.MachineOf(n) == r.Name
 		if !isHere && n.GetState() != pb.NodeState_NODE_STATE_REMOVED {
 			return true
 		}
