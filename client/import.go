@@ -30,6 +30,9 @@ type Import struct {
 	// Overwrite imports even if that replaces, hides or changes an object written in this cluster. The import still
 	// fails if another object version has the same id.
 	Overwrite bool
+	// KeepsAge lets lifecycle rules count the age that a new version or marker has at the source, by the bucket's last
+	// CursorMove.SourceTime. Otherwise, and below feature level 9, they count from the import.
+	KeepsAge bool
 	// Owner, if set, lets ImportAttributes change the version's owner; empty means that of the bucket. It needs
 	// feature level 4.
 	Owner *string
@@ -57,10 +60,13 @@ type CursorMove struct {
 	// Value has up to protocol.MaxCursorValue bytes.
 	Value  []byte
 	Remove bool
+	// SourceTime may be zero. Otherwise MoveCursor records that the source has reached this time, by the clock that has
+	// dated its versions. It is for Import.KeepsAge.
+	SourceTime time.Time
 }
 
 func (m Import) toWire() *pb.Import {
-	wire := &pb.Import{VersionId: m.VersionID, Overwrite: m.Overwrite}
+	wire := &pb.Import{VersionId: m.VersionID, Overwrite: m.Overwrite, KeepsAge: m.KeepsAge}
 	if !m.Modified.IsZero() {
 		wire.ModifiedUnixMs = m.Modified.UnixMilli()
 	}
@@ -69,6 +75,9 @@ func (m Import) toWire() *pb.Import {
 	}
 	if c := m.Cursor; c != nil {
 		wire.Cursor = &pb.CursorMove{Name: c.Name, From: pbversion.To(c.From), Value: c.Value, Remove: c.Remove}
+		if !c.SourceTime.IsZero() {
+			wire.SourceUnixMs = c.SourceTime.UnixMilli()
+		}
 	}
 	return wire
 }

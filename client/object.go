@@ -38,6 +38,9 @@ type Object struct {
 	// Modified is the clock time of the metaserver that accepted the commit, for display
 	// only. It is zero in Put's response.
 	Modified time.Time `json:"modified,omitzero"`
+	// AgesFrom is the day from which lifecycle rules count, if that is after Modified: they leave out the time before a
+	// restore, and while the cluster was down. Only Stat and Get return it.
+	AgesFrom time.Time `json:"-"`
 	// Inline reports that the content is stored in metadata. Otherwise Blocks is the
 	// number of its blocks.
 	Inline bool  `json:"inline,omitempty"`
@@ -99,7 +102,7 @@ func objectFromWire(i *pb.ObjectInfo) (Object, error) {
 		Size: int64(i.GetSize()), ContentType: i.GetContentType(), Digest: digest,
 		Modified: time.UnixMilli(i.GetModifiedUnixMs()), Inline: i.GetIsInline(), Blocks: int64(i.GetBlockCount()),
 		Redundancy: int(i.GetRedundancy()), VersionID: i.GetVersionId(), First: pbversion.From(i.GetFirst()), Imported: i.GetImported(),
-		Code: Code(i.GetCode()), ACLHidden: i.GetAclHidden(),
+		Code: Code(i.GetCode()), ACLHidden: i.GetAclHidden(), AgesFrom: timeFromWire(i.GetAgesFromUnixMs()),
 	}
 	if l := i.GetLock(); l != nil {
 		// A stored lock is never empty, so an empty one means that the caller may not read it. Older metaservers do not

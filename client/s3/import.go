@@ -271,6 +271,8 @@ type bucketImport struct {
 	otherSource string
 	// isFreed means that `ashlar minio free` has deleted versions at the source, which must stay here.
 	isFreed bool
+	// keepsAges is client.Import.KeepsAge for an import that is no move.
+	keepsAges bool
 	// previewed has the settings that a dry run would have stored so far.
 	previewed map[*carry.BucketProperty][]byte
 
@@ -301,6 +303,9 @@ func (b *bucketImport) run(ctx context.Context) error {
 	}
 	if b.Move != nil {
 		return b.runMove(ctx, settings)
+	}
+	if err := b.decideOnAges(ctx, settings); err != nil {
+		return err
 	}
 	// The bucket policy must be in force before the first object arrives.
 	if err := b.bringSettings(ctx, settings, false); err != nil {

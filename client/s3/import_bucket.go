@@ -142,7 +142,8 @@ func (b *bucketImport) recall(ctx context.Context) error {
 func (b *bucketImport) remember(ctx context.Context) error {
 	value, err := json.Marshal(b.memory)
 	if err == nil {
-		b.cursor, err = carry.MoveCursor(ctx, b.Client, b.place.Into, client.CursorMove{Name: b.cursorName(protocol.ImportCursor), From: b.cursor, Value: value})
+		move := client.CursorMove{Name: b.cursorName(protocol.ImportCursor), From: b.cursor, Value: value, SourceTime: b.reportedTime()}
+		b.cursor, err = carry.MoveCursor(ctx, b.Client, b.place.Into, move)
 	}
 	return explainSecondRun(err)
 }

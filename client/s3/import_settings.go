@@ -504,7 +504,7 @@ func (b *bucketImport) readOwnSetting(ctx context.Context, p *carry.BucketProper
 
 func (b *bucketImport) storeSetting(ctx context.Context, s importedSetting) (err error) {
 	if s.BucketProperty == carry.Lifecycle && len(s.value) > 0 {
-		if s.value, err = redate(s.value, time.Now()); err != nil {
+		if s.value, err = redate(s.value, b.dateOfRules()); err != nil {
 			return err
 		}
 	}

@@ -23,7 +23,7 @@ import (
 )
 
 func (b *bucketImport) importOf(v remote.Version) client.Import {
-	return client.Import{VersionID: v.ID, Modified: time.UnixMilli(importedDate(v)), Overwrite: b.Overwrite}
+	return client.Import{VersionID: v.ID, Modified: time.UnixMilli(importedDate(v)), Overwrite: b.Overwrite, KeepsAge: b.keepsAges || b.Move != nil}
 }
 
 // bringVersion copies an object version or a delete marker.

@@ -1,7 +1,6 @@
 package s3_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,10 +11,8 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/integration/tier"
-	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/minio/movemark"
 	"github.com/ashlar/ashlar/internal/minio/moving"
-	"github.com/ashlar/ashlar/protocol/lifecycle"
 )
 
 func TestOthersWaitForTheMove(t *testing.T) {
@@ -124,29 +121,6 @@ func TestHalfBucketIsNotTakenForWhole(t *testing.T) {
 		}
 	}
 	b.succeed(errorOf(c.Stat(ctx, "plain", "large", client.At(after.Version))))
-}
-
-func TestLifecycleWaitsForTheMove(t *testing.T) {
-	b := newMoveBed(t, func(*moveBed) {})
-	ctx := t.Context()
-	isGone := func(ctx context.Context, bucket string) bool {
-		return errors.Is(errorOf(b.c.Stat(ctx, bucket, "old")), client.ErrNotFound)
-	}
-	b.must(200, "PUT", "/witness", "")
-	for _, bucket := range []string{"plain", "witness"} {
-		b.must(200, "PUT", "/"+bucket+"/old", "old")
-		b.succeed(b.c.SetLifecycle(ctx, bucket, lifecycle.Config{Rules: []lifecycle.Rule{{Prefix: "old", Date: time.Unix(0, 0)}}}))
-	}
-	for range 2 {
-		wait.Until(t, "the rule of another bucket has run", func() bool { return isGone(ctx, "witness") })
-		b.must(200, "PUT", "/witness/old", "old")
-	}
-	if isGone(moving.Context(ctx), "plain") {
-		t.Fatal("a rule has run in a moving bucket")
-	}
-	b.copyAll()
-	b.finish()
-	wait.Until(t, "the rule runs after the move", func() bool { return isGone(ctx, "plain") })
 }
 
 func TestOnlyClientsSendEventsDuringMove(t *testing.T) {

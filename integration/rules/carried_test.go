@@ -58,12 +58,12 @@ var notProperties = map[string]string{
 	"it describes the cluster":     "client.Bucket.EncryptionRequired client.Bucket.DefaultBlockSize",
 	"it is an option of a request": "client.BucketChange.AcceptZoneLoss",
 	"it says when something happened to a bucket in this cluster": "record.Bucket.version record.Bucket.adopted record.Bucket.created record.Bucket.created_unix_ms " +
-		"record.Bucket.lifecycle record.Bucket.access_changed record.Bucket.rights_kept_since record.Bucket.scheduled_since_ms record.Setting.version " +
+		"record.Bucket.lifecycle record.Bucket.source_clock record.Bucket.access_changed record.Bucket.rights_kept_since record.Bucket.scheduled_since_ms record.Setting.version " +
 		"client.Bucket.Version client.Bucket.Created client.Bucket.CreatedAt client.Bucket.Lifecycle",
 	"it says when something happened to a version in this cluster": "record.Object.version record.Object.attributes_changed record.Object.stored_elapsed_ms " +
 		"record.Object.first record.Object.replaced record.Object.born client.Object.Version client.Object.First client.Object.Origin client.Object.Imported",
 	// An imported or replicated version counts from its own date, and any other copy from when it is stored (state/version_gaps.go).
-	"each copy gets its own":                   "record.Object.dated_unix_ms",
+	"each copy gets its own":                   "record.Object.dated_unix_ms record.Imported.age_ms client.Object.AgesFrom",
 	"it says where a bucket has its code from": "record.Bucket.code_by_default record.Bucket.redundancy_inherited",
 	"it belongs to the owner":                  "client.Bucket.OwnerHasQuota",
 	"it belongs to the job of a fork":          "record.Bucket.unfinished_fork client.Bucket.UnfinishedFork",

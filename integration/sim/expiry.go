@@ -69,6 +69,8 @@ type expiryProposal struct {
 	// rules are those that cmd stores, and sent is their sender's clock.
 	rules []lifecycle.Rule
 	sent  int64
+	// movedDate is the date of the version that cmd imports with its age, or 0.
+	movedDate int64
 }
 
 // RunExpiry runs one seed in the world of lifecycle rules. It also returns how often each action has happened.
@@ -97,6 +99,7 @@ func RunExpiry(o Options) (*Result, map[pb.ExpiryAction]int) {
 		w.changeQuota()
 		w.useFeed()
 		w.useWebhook()
+		w.useImports()
 		for len(w.pending) > 0 && w.chance(0.6) {
 			at := w.intN(len(w.pending))
 			p := w.pending[at]
@@ -141,6 +144,7 @@ func (w *expiryWorld) act() {
 		w.walk(1 + w.intN(8))
 	case n < 85:
 		w.expireAll()
+	case w.isCalm():
 	case n < 91:
 		w.skew = []int64{0, 0, 5 * yearMs, -5 * yearMs, w.rng.Int64N(6*dayMs) - 3*dayMs}[w.intN(5)]
 		w.logf("the leader's clock is off by %d ms", w.skew)
@@ -230,8 +234,7 @@ func (w *expiryWorld) walk(rows int) {
 	if w.check(err); rules == nil {
 		return
 	}
-	now := state.Instant{ElapsedMs: state.Elapsed(w.clusterRow(), w.now-w.since, w.term), UnixMs: w.now + w.skew}
-	page, err := rules.FindExpired(w.table, now, w.cursor, state.ExpiryLimits{Examined: rows, Due: state.MaxExpireItems})
+	page, err := rules.FindExpired(w.table, w.readInstant(), w.cursor, state.ExpiryLimits{Examined: rows, Due: state.MaxExpireItems})
 	if w.check(err); err != nil {
 		return
 	}
@@ -243,6 +246,10 @@ func (w *expiryWorld) walk(rows int) {
 	if w.cursor = page.Next; page.Command(expiryBucket) != nil {
 		w.propose(&record.Command{Body: &record.Command_Expire{Expire: page.Command(expiryBucket)}})
 	}
+}
+
+func (w *expiryWorld) readInstant() state.Instant {
+	return state.Instant{ElapsedMs: state.Elapsed(w.clusterRow(), w.now-w.since, w.term), UnixMs: w.now + w.skew}
 }
 
 // expireAll simulates a leader that treats everything as expired.
@@ -362,7 +369,7 @@ func (w *expiryWorld) apply(p expiryProposal) {
 	if p.rules != nil && results[0].Kind == 0 {
 		w.known.rules = p
 	}
-	w.known.observe(after, p.at)
+	w.known.observe(after, p)
 }
 
 // uploadRecords is the name prefix under which gateways store the bucket's multipart uploads.

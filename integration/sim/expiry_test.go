@@ -11,13 +11,22 @@ import (
 )
 
 // TestExpiry: whatever the clocks say, nothing expires early, and in the end everything does.
-func TestExpiry(t *testing.T) {
-	from, count, total := *first, cmp.Or(*seeds, tier.Pick(20, 200, 5000)), map[pb.ExpiryAction]int{}
+func TestExpiry(t *testing.T) { testExpiry(t, false, tier.Pick(20, 200, 5000)) }
+
+// TestExpiryOfImports: a moved object expires on the day of its source, a restored one counts from its restore, and the header
+// names the day of the scan.
+func TestExpiryOfImports(t *testing.T) {
+	tier.Need(t, tier.CI)
+	testExpiry(t, true, tier.Pick(20, 200, 2000))
+}
+
+func testExpiry(t *testing.T, imports bool, defaultCount int) {
+	from, count, total := *first, cmp.Or(*seeds, defaultCount), map[pb.ExpiryAction]int{}
 	if *only != 0 {
 		from, count = *only, 1
 	}
 	for seed := from; seed < from+uint64(count); seed++ {
-		r, expired := sim.RunExpiry(sim.Options{Seed: seed, Trace: *only != 0})
+		r, expired := sim.RunExpiry(sim.Options{Seed: seed, Trace: *only != 0, Imports: imports})
 		if r.Failure != nil {
 			t.Fatalf("seed %d: %v\n%s", seed, r.Failure, strings.Join(r.Failure.Trace, "\n"))
 		}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -27,19 +28,27 @@ func idOfRow(v *state.Stored) rowID { return rowID{v.Name, state.FirstVersion(v.
 
 // rowTimes has the proposal times of the commands that stored a row and made it noncurrent. replaced is 0 for a current
 // row.
-type rowTimes struct{ stored, replaced int64 }
+type rowTimes struct {
+	stored, replaced int64
+	// isMoved means that stored is the date at the source, and wasReplacedAtSource the same for replaced.
+	isMoved, wasReplacedAtSource bool
+}
 
-func (f *expiryFacts) observe(rows []*state.Stored, at int64) {
+func (f *expiryFacts) observe(rows []*state.Stored, p expiryProposal) {
 	next := map[rowID]rowTimes{}
 	for _, v := range rows {
 		times, known := f.rows[idOfRow(v)]
 		if !known {
-			times.stored = at
+			times.stored, times.isMoved = cmp.Or(p.movedDate, p.at), p.movedDate != 0
 		}
-		if v.Replaced == nil {
-			times.replaced = 0
-		} else if times.replaced == 0 {
-			times.replaced = at
+		switch {
+		case v.Replaced == nil:
+			times.replaced, times.wasReplacedAtSource = 0, false
+		case times.replaced != 0:
+		case times.isMoved && p.movedDate != 0:
+			times.replaced, times.wasReplacedAtSource = p.movedDate, true
+		default:
+			times.replaced = p.at
 		}
 		next[idOfRow(v)] = times
 	}
@@ -134,7 +143,11 @@ func (w *expiryWorld) isDue(v *state.Stored, clock, newer int64, hides bool) boo
 		case isUpload:
 			return r.UploadDays > 0 && isOld(r.UploadDays, times.stored, v.ModifiedUnixMs)
 		case v.Replaced != nil:
-			return r.NoncurrentDays+r.NewerVersions > 0 && newer >= r.NewerVersions && isOld(r.NoncurrentDays, times.replaced, v.Replaced.UnixMs)
+			date := v.Replaced.UnixMs
+			if times.wasReplacedAtSource {
+				date = min(date, times.replaced)
+			}
+			return r.NoncurrentDays+r.NewerVersions > 0 && newer >= r.NewerVersions && isOld(r.NoncurrentDays, times.replaced, date)
 		case v.DeleteMarker:
 			return !hides && (r.ExpiredMarkers || r.Days > 0) && isOld(r.Days, times.stored, v.ModifiedUnixMs)
 		case r.Days > 0:

@@ -158,6 +158,8 @@ type Options struct {
 	Encrypted bool
 	// Trace records the events as text.
 	Trace bool
+	// Imports adds moved, imported and restored objects to the world of lifecycle rules.
+	Imports bool
 }
 
 const (

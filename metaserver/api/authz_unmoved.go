@@ -47,8 +47,15 @@ func (d *decider) findVersionState(r access.Request) (miniopolicy.VersionState, 
 // lookUpObject responds to the lookup of an unmoved object with its tags and a full lock. The gateway learns what its client
 // may see from what hideAttributes and hideLock leave of them.
 func (d *decider) lookUpObject(r state.Reader, q *pb.LookupRequest) (*pb.LookupAnswer, error) {
-	if d == nil || d.unmoved == nil {
+	if d == nil {
 		return state.LookupObject(r, q)
+	}
+	if d.unmoved == nil {
+		now, err := d.api.readInstant(r)
+		if err != nil {
+			return nil, err
+		}
+		return state.LookupWithAge(r, q, now)
 	}
 	o := &pb.ObjectInfo{
 		Bucket: q.GetBucket(), Name: q.GetName(), VersionId: q.GetVersionId(),

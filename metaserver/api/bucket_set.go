@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -96,6 +97,9 @@ func (a *API) bucketGet(ctx context.Context, q *pb.BucketGetRequest) (*pb.Bucket
 		ans, err := state.BucketSettings(r, q)
 		if ans.GetBucket().GetOwnerHasQuota() {
 			ans.Bucket.OwnerHasQuota, err = deciderOf(ctx).seesQuota(r, q.GetBucket())
+		}
+		if err == nil && slices.Contains(q.GetSettings(), pb.SettingKind_SETTING_KIND_LIFECYCLE) {
+			ans.LifecycleClocks, err = a.readLifecycleClocks(r, q.GetBucket())
 		}
 		return ans, err
 	})

@@ -20,14 +20,26 @@ func (a *API) lifecyclePreview(ctx context.Context, q *pb.LifecyclePreviewReques
 	})
 }
 
-// readInstant returns the leader's current time: the elapsed time that the log counts, and the wall clock.
+// readInstant returns the elapsed time that the log counts, and the wall clock. A follower knows the count of the last command.
 func (a *API) readInstant(r state.Reader) (state.Instant, error) {
 	cluster, err := state.ClusterRow(r)
 	if err != nil {
 		return state.Instant{}, err
 	}
-	group := a.cfg.Group()
-	return state.Instant{ElapsedMs: state.Elapsed(cluster, group.Led.Milliseconds(), group.Term), UnixMs: a.cfg.Now().UnixMilli()}, nil
+	var led int64
+	var term uint64
+	if a.leadershipAge != nil {
+		led, term = a.leadershipAge()
+	}
+	return state.Instant{ElapsedMs: state.Elapsed(cluster, led, term), UnixMs: a.cfg.Now().UnixMilli()}, nil
+}
+
+func (a *API) readLifecycleClocks(r state.Reader, bucket string) (*pb.LifecycleClocks, error) {
+	now, err := a.readInstant(r)
+	if err != nil {
+		return nil, err
+	}
+	return state.ReadLifecycleClocks(r, bucket, now)
 }
 
 // needsOfLifecyclePreview asks for the rights to list what the response can name. A request with its own rules also needs

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/minio/movemark"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -102,7 +101,10 @@ func (l *leading) expiryStep(ctx context.Context) (more bool, pace int, err erro
 			return err
 		}
 		page, err = w.rules.FindExpired(r, now, w.cursor, state.ExpiryLimits{Examined: expiryRows, Due: state.MaxExpireItems})
-		return err
+		if err != nil {
+			return err
+		}
+		return spareUnmoved(r, w.bucket, page)
 	})
 	if err != nil || w == nil {
 		return false, pace, err
@@ -153,14 +155,6 @@ func (l *leading) chooseWalk(r state.Reader, cluster *record.Cluster, elapsed in
 			continue
 		case state.IsExpiryPaused(cluster) || isBacklogFull(cluster.GetCounters()):
 			return nil, nil
-		}
-		cursors, err := state.ListCursors(r, &pb.CursorListRequest{Bucket: w.bucket})
-		if err != nil {
-			return nil, err
-		}
-		if movemark.HasCursor(cursors) { // A rule could expire a part of a history, and the move would copy it again.
-			e.queue, w.running = e.queue[:len(e.queue)-1], false
-			continue
 		}
 		if w.isSaved = row.Lifecycle.Cursor != nil; w.isSaved && w.cursor == nil {
 			w.cursor, w.partial = row.Lifecycle.Cursor, true

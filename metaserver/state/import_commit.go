@@ -15,8 +15,8 @@ import (
 // respects it is a put: it becomes the object's newest version, at a new log version. So importers must send an
 // object's versions oldest first.
 //
-// The imported date is only displayed. Lifecycle rules and locks measure time from the import, so a source with a wrong
-// clock cannot cause an early deletion.
+// Locks measure time from the import, so a source with a wrong clock cannot cause an early deletion. So do lifecycle rules,
+// unless the version keeps its age (lifecycle_age.go).
 
 // rowsOfImport is how many more rows an import touches than a put: the cursors, which it may have to count, the
 // versions that it compares with, and its audit rows.
@@ -47,6 +47,9 @@ func (f *request) addImport(m *pb.Import) *request {
 	if m == nil {
 		return f
 	}
+	if m.KeepsAge || m.SourceUnixMs != 0 {
+		f.addNumber(1190).addFlag(m.KeepsAge).addNumber(uint64(m.SourceUnixMs))
+	}
 	c := m.Cursor
 	return f.addNumber(230).addText(m.VersionId).addNumber(uint64(m.ModifiedUnixMs)).addFlag(m.After != nil).addVersion(m.After).addFlag(m.Overwrite).
 		addText(c.GetName()).addVersion(c.GetFrom()).addText(string(c.GetValue())).addFlag(c.GetRemove())
@@ -66,7 +69,7 @@ func (a *applier) admitImport(bucket, name string, m *pb.Import, o *record.Objec
 		return nil, err
 	}
 	id := importedID(m)
-	o.Imported, o.ModifiedUnixMs = &record.Imported{}, m.ModifiedUnixMs
+	o.Imported, o.ModifiedUnixMs = &record.Imported{AgeMs: a.ageAtImport(row, m)}, m.ModifiedUnixMs
 	if id != protocol.NullVersionID {
 		o.Imported.Id = id
 	}

@@ -51,7 +51,9 @@ func (a *applier) importStep(q *pb.ImportRequest) *record.Result {
 	case pb.ImportRequest_ATTRIBUTES:
 		overruled, err = a.importAttributes(q)
 	default:
-		_, err = a.guardImport(q.Bucket, q.Import)
+		if _, err = a.guardImport(q.Bucket, q.Import); err == nil {
+			a.noteSourceClock(q.Bucket, q.Import.SourceUnixMs)
+		}
 	}
 	if err != nil {
 		return a.refuseWith(err)

@@ -61,10 +61,6 @@ func (j *expiryJudge) waitForDate(r *lifecycle.Rule) int64 {
 	return j.waitUntil(Instant{int64(j.start.ElapsedMs) + max(date-j.start.UnixMs, 0), date})
 }
 
-func (j *expiryJudge) storedAt(o *record.Object) Instant {
-	return Instant{int64(StoredElapsedMs(j.cluster, o)), o.ModifiedUnixMs}
-}
-
 func (j *expiryJudge) selects(r *lifecycle.Rule, v *Stored) bool {
 	return r.Covers(v.Name) && (r.Selects(int64(v.Size), AttributesOf(j.row, v.Object).GetTags().GetTags()) || !j.enforces(ExpiryChecksFilter))
 }
@@ -90,7 +86,7 @@ func (j *expiryJudge) judgeCurrent(v *Stored) (out verdict) {
 		switch r := &j.rules[i]; {
 		case !r.ExpiresCurrent() || !j.selects(r, v):
 		case r.Days > 0:
-			out.offer(action, r, j.waitDays(j.storedAt(v.Object), r.Days))
+			out.offer(action, r, j.waitDays(storedAt(j.cluster, v.Object), r.Days))
 		default:
 			out.offer(action, r, j.waitForDate(r))
 		}
@@ -99,12 +95,12 @@ func (j *expiryJudge) judgeCurrent(v *Stored) (out verdict) {
 }
 
 func (j *expiryJudge) judgeNoncurrent(v *Stored, newer int64) (out verdict) {
-	action, since := pb.ExpiryAction_EXPIRY_ACTION_NONCURRENT, Instant{int64(v.Replaced.ElapsedMs), v.Replaced.UnixMs}
+	action, since := pb.ExpiryAction_EXPIRY_ACTION_NONCURRENT, replacedAt(v.Replaced)
 	if v.DeleteMarker {
 		action = pb.ExpiryAction_EXPIRY_ACTION_MARKER
 	}
 	if !j.enforces(AgeFromReplacement) {
-		since = j.storedAt(v.Object)
+		since = storedAt(j.cluster, v.Object)
 	}
 	for i := range j.rules {
 		if r := &j.rules[i]; r.ExpiresNoncurrent() && (newer >= r.NewerVersions || !j.enforces(ExpiryKeepsNewer)) && j.selects(r, v) {
@@ -118,7 +114,7 @@ func (j *expiryJudge) judgeNoncurrent(v *Stored, newer int64) (out verdict) {
 func (j *expiryJudge) judgeMarker(v *Stored) (out verdict, err error) {
 	for i := range j.rules {
 		if r := &j.rules[i]; r.ExpiredMarkers && r.Covers(v.Name) || r.Days > 0 && j.selects(r, v) {
-			out.offer(pb.ExpiryAction_EXPIRY_ACTION_MARKER, r, j.waitDays(j.storedAt(v.Object), r.Days))
+			out.offer(pb.ExpiryAction_EXPIRY_ACTION_MARKER, r, j.waitDays(storedAt(j.cluster, v.Object), r.Days))
 		}
 	}
 	if out.action == pb.ExpiryAction_EXPIRY_ACTION_NONE || !j.enforces(MarkerKeepsHiding) {
@@ -136,7 +132,7 @@ func (j *expiryJudge) judgeUpload(upload *Stored) (out verdict) {
 	name, _, ok := splitUploadRecord(j.bucket, upload.Name)
 	for i := range j.rules {
 		if r := &j.rules[i]; ok && r.UploadDays > 0 && r.Covers(name) {
-			out.offer(pb.ExpiryAction_EXPIRY_ACTION_UPLOAD, r, j.waitDays(j.storedAt(upload.Object), r.UploadDays))
+			out.offer(pb.ExpiryAction_EXPIRY_ACTION_UPLOAD, r, j.waitDays(storedAt(j.cluster, upload.Object), r.UploadDays))
 		}
 	}
 	return out

@@ -231,7 +231,7 @@ func (a *applier) placeObject(bucket, name string, object, old *record.Object, d
 	a.dateVersion(bucket, name, object)
 	a.storeInline(object)
 	a.lockNewVersion(bucket, object)
-	a.makeWay(bucket, name, old, versioning, pb.TrashCause_TRASH_CAUSE_OVERWRITTEN)
+	a.makeWay(bucket, name, object, old, versioning, pb.TrashCause_TRASH_CAUSE_OVERWRITTEN)
 	placed := &Stored{Bucket: bucket, Name: name, Object: object}
 	a.enter(placed)
 	a.publish(pb.FeedKind_FEED_KIND_PUT, placed, details)

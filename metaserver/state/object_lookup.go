@@ -30,6 +30,11 @@ func ClusterRow(r Reader) (*record.Cluster, error) {
 // wanted range. The field more says that the range has further blocks. The errors NotFound,
 // Changed (if_version) and RangeInvalid are *protocol.Error.
 func LookupObject(r Reader, q *pb.LookupRequest) (*pb.LookupAnswer, error) {
+	return LookupWithAge(r, q, Instant{})
+}
+
+// LookupWithAge is LookupObject, and also says from which day lifecycle rules count the object's age, unless now is zero.
+func LookupWithAge(r Reader, q *pb.LookupRequest, now Instant) (*pb.LookupAnswer, error) {
 	if err := cmp.Or(validateObjectName(q.Bucket, q.Name), protocol.CheckVersionID(q.VersionId), checkAt(q.At, q.VersionId)); err != nil {
 		return nil, err
 	}
@@ -54,6 +59,9 @@ func LookupObject(r Reader, q *pb.LookupRequest) (*pb.LookupAnswer, error) {
 		answer.Object = objectInfo(q.Bucket, q.Name, object)
 	}
 	answer.Object.Labels, answer.Object.Lock = object.Labels, lockInfo(object.Lock)
+	if now != (Instant{}) {
+		answer.Object.AgesFromUnixMs = agesFrom(cluster, object, now)
+	}
 	if answer.Object.Attributes, err = lookupAttributes(r, q.Bucket, object); err != nil {
 		return nil, err
 	}

@@ -29,7 +29,7 @@ func (a *applier) placeMarker(bucket, name string, marker, current *record.Objec
 	a.avoidImportedID(bucket, name, marker, versioning)
 	a.beginVersion(marker, versioning)
 	a.dateVersion(bucket, name, marker)
-	a.makeWay(bucket, name, current, versioning, cause)
+	a.makeWay(bucket, name, marker, current, versioning, cause)
 	marked := &Stored{Bucket: bucket, Name: name, Area: AreaHistory, Object: marker}
 	if versioning != pb.Versioning_VERSIONING_OFF {
 		a.enter(marked)

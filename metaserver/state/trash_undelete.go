@@ -131,10 +131,13 @@ func (a *applier) putBack(v *Stored) (isCurrent bool) {
 	a.noteGap(v.Bucket, record.VersionGap_REORDERED, dateOf(v.Object), a.dateChange(v.Bucket))
 	first := FirstVersion(v.Object)
 	v.First, v.Version, v.Replaced, v.StoredElapsedMs = VersionToPB(first), VersionToPB(a.takeVersion()), nil, a.cluster.ElapsedMs
+	if v.Imported != nil {
+		v.Imported.AgeMs = 0
+	}
 	switch {
 	case newest == nil:
 	case FirstVersion(newest.Object).Less(first):
-		a.makeNoncurrent(newest)
+		a.makeNoncurrent(newest, v.Object)
 	default:
 		v.Area, v.Replaced = AreaHistory, a.replacedNow(v.Bucket)
 	}

@@ -107,9 +107,9 @@ func answeredID(o *record.Object, versioning pb.Versioning) string {
 	return VersionID(o)
 }
 
-// makeWay prepares a name for a new version or delete marker. current is the name's current object, or nil. Unless
-// versioning is enabled, the new one is the null version, so the old null version is removed.
-func (a *applier) makeWay(bucket, name string, current *record.Object, versioning pb.Versioning, cause pb.TrashCause) {
+// makeWay prepares a name for next, a new version or delete marker. current is the name's current object, or nil. Unless
+// versioning is enabled, next is the null version, so the old null version is removed.
+func (a *applier) makeWay(bucket, name string, next, current *record.Object, versioning pb.Versioning, cause pb.TrashCause) {
 	if versioning == pb.Versioning_VERSIONING_SUSPENDED {
 		if null := a.findVersion(bucket, name, protocol.NullVersionID); null != nil && null.Area == AreaHistory {
 			a.noteError(a.releaseVersion(null, a.version(), release{cause: cause}))
@@ -118,20 +118,20 @@ func (a *applier) makeWay(bucket, name string, current *record.Object, versionin
 	}
 	switch newest := (&Stored{Bucket: bucket, Name: name, Object: current}); {
 	case current != nil && a.staysAsVersion(current, versioning):
-		a.makeNoncurrent(newest)
+		a.makeNoncurrent(newest, next)
 	case current != nil:
 		a.noteError(a.releaseVersion(newest, a.version(), release{cause: cause}))
 	case versioning != pb.Versioning_VERSIONING_OFF:
 		if marker := a.findInHistory(bucket, name, nil); marker != nil && marker.Replaced == nil {
-			a.makeNoncurrent(marker)
+			a.makeNoncurrent(marker, next)
 		}
 	}
 }
 
-// makeNoncurrent makes the newest object version or delete marker noncurrent, because a newer one supersedes it.
-func (a *applier) makeNoncurrent(v *Stored) {
+// makeNoncurrent makes the newest object version or delete marker noncurrent, because successor supersedes it.
+func (a *applier) makeNoncurrent(v *Stored, successor *record.Object) {
 	a.leave(v)
-	v.Area, v.Replaced = AreaHistory, a.replacedNow(v.Bucket)
+	v.Area, v.Replaced = AreaHistory, a.replacedBy(v, successor)
 	a.enter(v)
 	if a.cluster.Past != nil && !v.DeleteMarker {
 		a.keepShadow(v.Bucket, v.Name, lastSpanOf(v.Object, nil, 0))

@@ -70,6 +70,9 @@ func (s *Store) LastStart() (string, error) {
 	return fmt.Sprintf("%016x", a.sum), err
 }
 
+// LastActive returns when MinIO has last run, by the dates of its files, or zero.
+func (s *Store) LastActive() time.Time { return s.opened.last }
+
 // LastStartOfDrives is LastStart for each drive that can be read. The loss of a drive does not change the other texts.
 func (s *Store) LastStartOfDrives() (starts []string) {
 	for _, folder := range s.layout.Folders {

@@ -2,10 +2,8 @@ package moving
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/base64"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -22,7 +20,7 @@ import (
 //
 // Each kind has its own object, so a write that arrives late cannot undo another.
 const (
-	markPrefix = movemark.RecordPrefix + "marks/"
+	markPrefix = movemark.MarkPrefix
 	nameKey    = "name"
 
 	// maxMarkBytes bounds the memory of the marks, which is enough for about two million.
@@ -46,7 +44,7 @@ const (
 // kinds is in the order of removal: without the other two, kept would give the name back to MinIO.
 var (
 	kinds     = []kind{kept, overwritten, taken}
-	kindNames = map[kind]string{kept: "kept", overwritten: "overwritten", taken: "taken"}
+	kindNames = map[kind]string{kept: movemark.Kept, overwritten: movemark.Overwritten, taken: movemark.Taken}
 )
 
 type mark struct {
@@ -82,7 +80,7 @@ func (m *Move) isAshlars(b *bucket, name string) bool {
 func sizeOfMark(name string) int { return len(name) + markOverhead }
 
 func nameMark(bucket, name string, k kind) string {
-	return fmt.Sprintf("%s%s/%s/%x", markPrefix, bucket, kindNames[k], sha256.Sum256([]byte(name)))
+	return movemark.NameMark(bucket, name, kindNames[k])
 }
 
 // noteMark adds a mark to the memory. With gives, the name is Ashlar's from now on.
@@ -124,6 +122,13 @@ func (m *Move) checkRoom(b *bucket, name string) error {
 		return protocol.Errorf(protocol.Busy, "%w", errTooManyMarks)
 	}
 	return nil
+}
+
+// HasSpareMarks reports whether background work may mark more names. Half of the limit is kept for clients.
+func (m *Move) HasSpareMarks() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.markBytes < maxMarkBytes/2
 }
 
 func (m *Move) storeMark(ctx context.Context, bucket, name string, k kind) error {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"iter"
 	"slices"
+	"time"
 
 	"github.com/ashlar/ashlar/internal/minio/miniofolder"
 	"github.com/ashlar/ashlar/internal/pacing/outage"
@@ -35,6 +36,9 @@ func (f Folders) Host() string { return "minio-" + f.Store.Layout().ID }
 
 // IsMinIO implements Source.
 func (Folders) IsMinIO() bool { return true }
+
+// Reached implements Source.
+func (f Folders) Reached() time.Time { return f.Store.LastActive() }
 
 // Close implements Source.
 func (Folders) Close() {}

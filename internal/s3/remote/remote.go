@@ -60,6 +60,7 @@ type Store struct {
 	endpoint url.URL
 	region   atomic.Pointer[string]
 	isMinIO  atomic.Bool
+	date     atomic.Pointer[time.Time]
 	http     *http.Client
 
 	budget       outage.Budget
@@ -96,6 +97,14 @@ func (s *Store) Host() string { return s.endpoint.Host }
 
 // IsMinIO reports whether a response has said that it comes from MinIO.
 func (s *Store) IsMinIO() bool { return s.isMinIO.Load() }
+
+// Reached returns the header Date of the last response.
+func (s *Store) Reached() time.Time {
+	if date := s.date.Load(); date != nil {
+		return *date
+	}
+	return time.Time{}
+}
 
 // Refusal is an error response of the store.
 type Refusal struct {
@@ -180,6 +189,9 @@ func (s *Store) sendIn(ctx context.Context, c call, region string) (*http.Respon
 	body.ReadCloser, response.Body = response.Body, body
 	if strings.HasPrefix(response.Header.Get("Server"), "MinIO") || response.Header.Get("X-Minio-Error-Code") != "" {
 		s.isMinIO.Store(true)
+	}
+	if date, err := http.ParseTime(response.Header.Get("Date")); err == nil {
+		s.date.Store(&date)
 	}
 	if response.StatusCode/100 == 2 {
 		return response, nil

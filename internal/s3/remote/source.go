@@ -5,12 +5,15 @@ import (
 	"io"
 	"iter"
 	"net/http"
+	"time"
 )
 
 // Source is what an import reads: a [Store] or [Folders]. Store documents the methods. They are safe for concurrent use.
 type Source interface {
 	Host() string
 	IsMinIO() bool
+	// Reached returns a time that the store's own clock has shown, or zero.
+	Reached() time.Time
 	Buckets(ctx context.Context) ([]string, error)
 	Names(ctx context.Context, l Listing) iter.Seq2[[]Version, error]
 	Document(ctx context.Context, v Version, subresource string) ([]byte, error)

@@ -34,6 +34,7 @@ func (m *Mover) Copy(ctx context.Context) {
 	ctx, stop := context.WithCancel(moving.Context(ctx))
 	defer stop()
 	go m.observe(ctx, r.move.Store(), r.record.Seen, r.log) // A hung drive can hold it, so nothing waits for it.
+	go m.expireUnmoved(ctx, r.move, r.log)
 	pause := leastRetryPause
 	for ctx.Err() == nil {
 		before := r.record.Passed.Last

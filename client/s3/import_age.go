@@ -1,0 +1,51 @@
+package s3
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/backup/carry"
+)
+
+// A version keeps its age for lifecycle rules if MinIO would have deleted it on the same day: in a move, and in an import into a
+// bucket that has or gets the source's rules. Any other import may be a restore, whose objects must not expire at once.
+
+// decideOnAges sets b.keepsAges for an import that is no move.
+func (b *bucketImport) decideOnAges(ctx context.Context, settings []importedSetting) error {
+	at := slices.IndexFunc(settings, func(s importedSetting) bool { return s.BucketProperty == carry.Lifecycle })
+	if at < 0 || len(settings[at].value) == 0 || !b.writes() || b.sourceTime().IsZero() {
+		return nil
+	}
+	rules := settings[at]
+	own, err := b.readOwnSetting(ctx, carry.Lifecycle)
+	getsRules := len(own) == 0 && !b.memory.Shared && b.memory.Brought[rules.Name] == ""
+	b.keepsAges = getsRules || rules.hash(own) == rules.hash(rules.value)
+	return err
+}
+
+// sourceTime returns a time that MinIO has reached, and zero for other sources.
+func (b *bucketImport) sourceTime() time.Time {
+	if !b.store.IsMinIO() {
+		return time.Time{}
+	}
+	return b.store.Reached()
+}
+
+// reportedTime returns client.CursorMove.SourceTime. A move reports it only at its start, since the cluster counts on from there.
+func (b *bucketImport) reportedTime() time.Time {
+	beginsMove := b.Move != nil && b.OnlySettings
+	if !beginsMove && !b.keepsAges {
+		return time.Time{}
+	}
+	return b.sourceTime()
+}
+
+// dateOfRules returns when imported rules count as sent. A clock that is ahead of MinIO's must not make their dates pass early.
+func (b *bucketImport) dateOfRules() time.Time {
+	now := time.Now()
+	if reached := b.sourceTime(); !reached.IsZero() && reached.Before(now) {
+		return reached
+	}
+	return now
+}
