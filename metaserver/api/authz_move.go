@@ -38,6 +38,17 @@ func hasMoveCursor(r state.Reader, bucket string) (bool, error) {
 	return movemark.HasCursor(list), err
 }
 
+func selectMoving(r state.Reader, buckets []string) (moving []string, err error) {
+	for _, bucket := range buckets {
+		if isMoving, err := hasMoveCursor(r, bucket); err != nil {
+			return nil, err
+		} else if isMoving {
+			moving = append(moving, bucket)
+		}
+	}
+	return moving, nil
+}
+
 // isMoving costs no read for a bucket that was not moving when its settings last changed.
 func (d *decider) isMoving(bucket string) (bool, error) {
 	rules, err := d.api.rules.find(d.view, d.cluster, bucket)

@@ -152,6 +152,9 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, maxAge ti
 		moveRecord := &pb.LookupRequest{Bucket: protocol.GatewayBucket, Name: importrecord.MoveObject, StatOnly: true}
 		_, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, moveRecord, state.LookupObject)
 		facts.HasMoved = err == nil // The advice for other imports also warns of what they bring back.
+		if facts.Moving, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, facts.Importing, selectMoving); err != nil {
+			return nil, err
+		}
 	}
 	if facts.ClosedBuckets, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, listClosedBuckets); err != nil {
 		return nil, err

@@ -139,6 +139,8 @@ type Facts struct {
 	ImportCursors []*pb.ImportCursor
 	// HasMoved means that the store has moved in from MinIO's folders. It is set only if there are ImportCursors.
 	HasMoved bool
+	// Moving are those of Importing that are still moving in from MinIO.
+	Moving []string
 	// ClosedBuckets are the buckets that the import of an export has closed to all but operators.
 	ClosedBuckets []string
 	// Exports has the last complete export to each target.

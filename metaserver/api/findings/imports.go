@@ -81,20 +81,30 @@ func (j *judge) noteImportsOf(kind *importKind, isOfKind func(bucket string) boo
 		}
 	}
 	if buckets := slices.Compact(incomplete); len(buckets) > 0 {
-		next := steps{advice.Read(kind.incomplete), advice.Run("if you do not need the rest, accept that", "import", "--forget", buckets[0]).Else()}
+		next := steps{advice.Read(kind.incomplete), j.adviseToForget("if you do not need the rest, accept that", buckets).Else()}
 		j.add(advice.ImportIncomplete, kind.subject, next, "%s into %s has left something out: %s; for example %q",
 			kind.name, text.Count(len(buckets), "bucket"), nameBuckets(buckets), kind.reword(problem))
 	}
 	if buckets := slices.Compact(warned); len(buckets) > 0 {
-		next := steps{advice.Read(kind.warned), advice.Run("then accept them", "import", "--forget", buckets[0])}
+		next := steps{advice.Read(kind.warned), j.adviseToForget("then accept them", buckets)}
 		j.add(advice.ImportWarned, kind.subject, next, "%s into %s has ended with warnings: %s; for example %q",
 			kind.name, text.Count(len(buckets), "bucket"), nameBuckets(buckets), kind.reword(caution))
 	}
 	if buckets := slices.DeleteFunc(slices.Clone(j.Importing), func(bucket string) bool { return ended[bucket] || !isOfKind(bucket) }); len(buckets) > 0 {
-		next := steps{advice.Read(kind.unfinished), advice.Run("or give it up", "import", "--forget", buckets[0]).Else()}
+		next := steps{advice.Read(kind.unfinished), j.adviseToForget("or give it up", buckets).Else()}
 		j.add(advice.ImportUnfinished, kind.subject, next,
 			"%s into %s is not finished: %s", kind.name, text.Count(len(buckets), "bucket"), nameBuckets(buckets))
 	}
+}
+
+// adviseToForget names no bucket that is still moving, for which the command would be refused.
+func (j *judge) adviseToForget(purpose string, buckets []string) advice.Step {
+	for _, bucket := range buckets {
+		if !slices.Contains(j.Moving, bucket) {
+			return advice.Run(purpose, "import", "--forget", bucket)
+		}
+	}
+	return advice.Read("wait until the bucket has moved; `ashlar doctor` then prints the command that clears this finding")
 }
 
 func nameBuckets(buckets []string) string {

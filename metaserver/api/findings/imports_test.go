@@ -63,3 +63,15 @@ func TestLastCopiesListsTheClassOfRedundancy(t *testing.T) {
 		t.Errorf("class %d, %v", class, err)
 	}
 }
+
+func TestNoAdviceToForgetAMovingBucket(t *testing.T) {
+	for _, r := range []importrecord.Record{{}, {Ended: true, Problems: 1}, {Ended: true, Warnings: 1}} {
+		j := &judge{Facts: healthyFacts()}
+		j.HasMoved, j.Importing, j.Moving = true, []string{"docs"}, []string{"docs"}
+		j.ImportCursors = []*pb.ImportCursor{{Bucket: "docs", Name: protocol.UnfinishedImportCursor + "minio-/docs", Value: r.Encode()}}
+		j.noteImports()
+		if said := fmt.Sprint(j.out); len(j.out) != 1 || strings.Contains(said, "--forget") {
+			t.Errorf("%+v: %s", r, said)
+		}
+	}
+}
