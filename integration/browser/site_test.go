@@ -20,7 +20,7 @@ import (
 	"github.com/ashlar/ashlar/integration/wait"
 )
 
-// request is what a script asks for. Do is "start", "kill", "run", "keycloak", or a step of an attack.
+// request is what a script asks for. Do is "start", "move", "kill", "run", "keycloak", or a step of an attack.
 type request struct {
 	Do, Machine string
 	Args        []string
@@ -46,6 +46,8 @@ func (s *site) serve(r request) any {
 	switch r.Do {
 	case "start":
 		return s.start(r.Machine, r.Args)
+	case "move":
+		return s.startPausedMove()
 	case "kill":
 		s.machines[r.Machine].Kill()
 	case "run":

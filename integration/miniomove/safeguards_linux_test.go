@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/ashlar/ashlar/client/s3"
@@ -51,13 +50,11 @@ func TestMoveInGivesNoWiderAccess(t *testing.T) {
 			w.expectAccess(w.minio.URL, inMinIO)
 			w.minio.Stop()
 
-			const origins = "MINIO_API_CORS_ALLOW_ORIGIN=https://app.test"
 			w.Env = append(w.Env, "ASHLAR_MINIO_MOVE=anyway")
-			w.choose("accept", w.refused("root user was disabled", "policy_plugin", origins))
-			if strings.Contains(w.refused(origins), "policy_plugin:") {
-				t.Error("an accepted setting is refused again")
-			}
-			w.Env = append(w.Env, origins, "ASHLAR_MINIO_MOVE=")
+			w.choose("accept", w.refused("root user was disabled", "policy_plugin"))
+			w.startOnVolume()
+			w.Kill()
+			w.Env = append(w.Env, "ASHLAR_MINIO_MOVE=") // The choice is recorded.
 			w.startOnVolume()
 			w.expectAccess(w.endpoint, inMinIO)
 		})

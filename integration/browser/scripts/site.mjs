@@ -16,6 +16,8 @@ async function ask(request) {
 
 // start runs `ashlar server` on a machine, and returns what it prints. A new machine joins the first.
 export const start = (machine, ...args) => ask({ do: "start", machine, args });
+// startMove runs `ashlar minio server` on a drive of MinIO, with the move paused. It also returns root's key.
+export const startMove = () => ask({ do: "move" });
 export const kill = (machine) => ask({ do: "kill", machine });
 
 // startKeycloak returns the issuer and the file with its CA.

@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-const identityFolder = "config/iam/"
+const identityFolder, temporaryFolder = "config/iam/", "sts/"
 
 // identityKind says where MinIO stores one kind of identity, and how it becomes an entry in a file of the export.
 type identityKind struct {
@@ -53,7 +53,7 @@ func (s *Store) identityObjects(ctx context.Context) iter.Seq2[Object, error] {
 		for o, err := range s.Objects(ctx, systemFolder, identityFolder) {
 			name := strings.TrimPrefix(o.Name, identityFolder)
 			mayBeIdentity := o.Err != nil || o.Exists() && strings.HasSuffix(name, ".json")
-			if err == nil && (name == "format.json" || strings.HasPrefix(name, "sts/") || !mayBeIdentity) {
+			if err == nil && (name == "format.json" || strings.HasPrefix(name, temporaryFolder) || !mayBeIdentity) {
 				continue
 			}
 			if !yield(o, err) {
@@ -61,6 +61,16 @@ func (s *Store) identityObjects(ctx context.Context) iter.Seq2[Object, error] {
 			}
 		}
 	}
+}
+
+// CountTemporaryCredentials returns how many MinIO has stored, as far as they can be listed. Some may have expired.
+func (s *Store) CountTemporaryCredentials(ctx context.Context) (count int) {
+	for o, err := range s.Objects(ctx, systemFolder, identityFolder+temporaryFolder) {
+		if err == nil && o.Exists() {
+			count++
+		}
+	}
+	return count
 }
 
 // Identities returns the files of `mc admin cluster iam export` by their base names. They contain secret keys. One

@@ -108,6 +108,11 @@ func (m Move) bringIdentities(ctx context.Context, store *miniofolder.Store, out
 			"it has %s in %s, where MinIO stores no names; unfinished uploads are not imported, so their clients must begin again",
 			text.Count(uploads, "unfinished multipart upload"), miniofolder.UploadFolder)})
 	}
+	if sessions := store.CountTemporaryCredentials(ctx); sessions > 0 {
+		result.Problems = append(result.Problems, Problem{Kind: "archive", Warning: true, What: fmt.Sprintf(
+			"it has %s with temporary credentials (STS), which are not imported; requests with them get 403, so their clients must ask for new ones",
+			text.Count(sessions, "session"))})
+	}
 	for i, p := range result.Problems {
 		if p.Kind == "archive" {
 			result.Problems[i].Kind = "MinIO"

@@ -53,6 +53,8 @@ type Start struct {
 	Warnings []string
 	// PresetFiles are the files that were read because MinIO's image reads them.
 	PresetFiles []string
+	// HasOrigins means that a variable names the origins for CORS.
+	HasOrigins bool
 
 	move    movein.Config
 	root    rootUser
@@ -124,7 +126,9 @@ func (s *Start) readAddresses(line CommandLine, v *variables) error {
 		s.set("base-port", strconv.Itoa(basePortOfRange(int(number))))
 	}
 	s.set("region", v.take("MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"))
-	s.set("cors-origins", cmp.Or(v.take("MINIO_API_CORS_ALLOW_ORIGIN"), "*"))
+	origins := v.take("MINIO_API_CORS_ALLOW_ORIGIN")
+	s.HasOrigins = origins != ""
+	s.set("cors-origins", cmp.Or(origins, "*"))
 	s.set("s3-url", v.take("MINIO_SERVER_URL"))
 	domain, others, _ := strings.Cut(v.take("MINIO_DOMAIN"), ",")
 	if s.set("domain", domain); others != "" {

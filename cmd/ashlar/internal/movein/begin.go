@@ -210,8 +210,7 @@ func (r *run) checkChoiceAboutRun(now sourceState) error {
 	keep := choiceFor("keep", r.client.Cluster(), now.LastStart)
 	switch {
 	case !rec.IsFreed && rec.Phase != servingBoth: // Resuming would keep the objects, buckets and users that MinIO has deleted.
-		return refuse("MinIO's data in "+r.where()+" may have changed since an unfinished move began; Ashlar has served none of its partial copy",
-			offerAgain(r.client.Cluster()), r.describeWayBack())
+		return r.refuseUnserved()
 	case r.choice == keep:
 		return nil
 	case !rec.IsFreed:

@@ -2,6 +2,7 @@ package movein
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -28,7 +29,7 @@ const (
 
 	// OnlineImport is the advice for a store that cannot move in.
 	OnlineImport = "keep MinIO running, start Ashlar on other disks, and copy with `ashlar import http://MINIO:9000 --source-key FILE` " +
-		"(see docs/start/from-minio.md#move-while-minio-runs)"
+		"(see docs/start/from-minio-online.md)"
 	// AddKeyLater is the advice for a store that has moved in without MinIO's KMS key.
 	AddKeyLater = "rename " + StoreFolder + " in each data folder to " + OldStorePrefix + "unencrypted, and start with the key; " +
 		"the move begins again, without what clients have written to Ashlar"
@@ -63,13 +64,33 @@ type Refusal struct {
 	error
 	// Choices has one line for each.
 	Choices []string
+	// harmless is the choice that needs no consent, or "".
+	harmless string
 }
 
 // Unwrap returns the cause.
 func (r *Refusal) Unwrap() error { return r.error }
 
 func refuse(cause string, choices ...string) error {
-	return &Refusal{protocol.Errorf(protocol.PreconditionFailed, "%s", cause), choices}
+	return &Refusal{error: protocol.Errorf(protocol.PreconditionFailed, "%s", cause), Choices: choices}
+}
+
+// refuseUnserved is for an outdated store that no client has seen, so setting it aside hides nothing.
+func (r *run) refuseUnserved() error {
+	cause := "MinIO's data in " + r.where() + " may have changed since an unfinished move began; Ashlar has served none of its partial copy"
+	return &Refusal{
+		error:    protocol.Errorf(protocol.PreconditionFailed, "%s", cause),
+		Choices:  []string{offerAgain(r.client.Cluster()), r.describeWayBack()},
+		harmless: choiceFor("again", r.client.Cluster()),
+	}
+}
+
+// SetAsideUnserved is SetAside without a choice, if err has refused a store that no client has seen. Otherwise it returns err.
+func (m *Mover) SetAsideUnserved(err error) error {
+	if refusal, ok := errors.AsType[*Refusal](err); ok && refusal.harmless != "" {
+		return m.setAside(refusal.harmless)
+	}
+	return err
 }
 
 // WantsAgain reports whether the operator has chosen to set a store aside.
@@ -77,9 +98,11 @@ func (m *Mover) WantsAgain() bool { return strings.HasPrefix(m.cfg.Choice, "agai
 
 // SetAside renames the disks of the store that the choice names, so that this start creates a new one. After a crash, the
 // same choice renames the rest.
-func (m *Mover) SetAside() error {
+func (m *Mover) SetAside() error { return m.setAside(m.cfg.Choice) }
+
+func (m *Mover) setAside(choice string) error {
 	for _, disk := range m.disks() {
-		if choiceFor("again", disks.ClusterOf(disk)) != m.cfg.Choice {
+		if choiceFor("again", disks.ClusterOf(disk)) != choice {
 			continue
 		}
 		if !slices.ContainsFunc(m.cfg.Source.Folders, miniofolder.IsDrive) {
@@ -88,7 +111,7 @@ func (m *Mover) SetAside() error {
 		if HasFreed(m.disks()) {
 			return refuse(ChoiceVariable + " asks to copy MinIO's data again, but originals are freed, so Ashlar's store has the only complete copy; unset the variable")
 		}
-		name := OldStorePrefix + strings.TrimPrefix(m.cfg.Choice, "again-")
+		name := OldStorePrefix + strings.TrimPrefix(choice, "again-")
 		if err := disks.RenameDisk(disk, filepath.Join(filepath.Dir(disk), name)); err != nil {
 			return err
 		}

@@ -43,6 +43,7 @@ type Mover struct {
 	server Server
 	// unfinished is nil unless Run has left objects for Copy. It is set before isStarted.
 	unfinished *run
+	origins    []string
 	isStarted  atomic.Bool
 
 	orders chan order
@@ -158,6 +159,7 @@ func (m *Mover) Run(ctx context.Context, c *client.Client, log *slog.Logger) err
 	if err := r.checkSafeguards(ctx, minioimport.FindDisabledRoot(m.cfg.Variables)); err != nil {
 		return err
 	}
+	r.keepOrigins()
 	if rec.isUnfinished() {
 		m.unfinished = r
 		r.show(r.findState())

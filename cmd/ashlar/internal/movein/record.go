@@ -71,6 +71,8 @@ type record struct {
 	Offered string `json:"offered,omitempty"`
 	// Accepted names the settings of MinIO's server whose loss the operator has accepted.
 	Accepted []string `json:"accepted,omitempty"`
+	// Origins is MinIO's stored setting cors_allow_origin, if that has allowed only some.
+	Origins string `json:"origins,omitempty"`
 	// Problems counts what the move has left out.
 	Problems int `json:"problems,omitempty"`
 	// IsFreed means that MinIO's folders no longer have all that they had. Freeing is set until that deletion is finished.

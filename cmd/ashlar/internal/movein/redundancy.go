@@ -150,6 +150,8 @@ type Server struct {
 	HasPeers bool
 	// MetadataDisks counts the disks that have only metadata.
 	MetadataDisks int
+	// HasOrigins means that the operator has said which origins may send requests from browsers.
+	HasOrigins bool
 }
 
 // SetServer must be called before Check and Run.

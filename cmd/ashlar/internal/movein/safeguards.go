@@ -7,12 +7,14 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
 	"github.com/ashlar/ashlar/internal/minio/miniofolder"
-	"github.com/ashlar/ashlar/internal/text"
 )
 
 // checkSafeguards refuses to serve with wider access than MinIO gave, until the operator has accepted each difference.
 // That is recorded, so that the variable is free for the next choice.
 func (r *run) checkSafeguards(ctx context.Context, found minioimport.Safeguards) error {
+	if found.CORSOrigins != "" { // They are saved with the record, which outlasts MinIO's files.
+		r.record.Origins = found.CORSOrigins
+	}
 	var settings, losses, choices []string
 	for _, s := range found.List {
 		if !slices.Contains(r.record.Accepted, s.Setting) {
@@ -34,10 +36,6 @@ func (r *run) checkSafeguards(ctx context.Context, found minioimport.Safeguards)
 	if losses != nil && r.record.Phase != "" && r.record.Phase != copying && slices.Contains(settings, minioimport.RootAccess) {
 		choices = append(choices, "Root's service accounts that have moved in stay active then; `ashlar key list` shows them, and `ashlar key set ID --inactive` stops one.")
 	}
-	if found.CORSOrigins != "" {
-		losses = append(losses, "api cors_allow_origin: only some origins could send requests from browsers; here all can")
-		choices = append(choices, "To keep the origins, start with the environment variable MINIO_API_CORS_ALLOW_ORIGIN="+text.SafeName(found.CORSOrigins))
-	}
 	if losses == nil {
 		return nil
 	}
@@ -53,3 +51,16 @@ func (r *run) checkNewSafeguards(ctx context.Context, store *miniofolder.Store) 
 	found.List = slices.DeleteFunc(found.List, func(s minioimport.Safeguard) bool { return s.Setting == minioimport.UnknownSettings })
 	return r.checkSafeguards(ctx, found)
 }
+
+// keepOrigins lets the gateway allow only the origins that MinIO's stored settings did, unless the operator has named others.
+func (r *run) keepOrigins() {
+	if r.record.Origins == "" || r.server.HasOrigins {
+		return
+	}
+	r.origins = strings.Split(strings.ReplaceAll(r.record.Origins, " ", ""), ",")
+	r.log.Info("browsers may send requests only from the origins that MinIO has allowed; MINIO_API_CORS_ALLOW_ORIGIN names others",
+		"origins", r.record.Origins)
+}
+
+// CORSOrigins returns the origins that replace the default of MinIO mode, or nil. Run must have succeeded.
+func (m *Mover) CORSOrigins() []string { return m.origins }

@@ -82,7 +82,7 @@ func (s *runningServer) startConsole(ctx context.Context, c *client.Client) erro
 		return nil
 	}
 	cfg := web.Config{
-		Client: c, OpenWithKey: s.openConsoleClient, Invite: s.invite, Place: s.cfg.Machine.Place, Diagnose: s.findings,
+		Client: c, OpenWithKey: s.openConsoleClient, Invite: s.invite, Place: s.cfg.Machine.Place, Diagnose: s.findings, Move: s.findMove,
 		Served: s.traffic.Count, TrackLoad: s.gateway.cfg.InProcess.TrackLoad,
 		IsWebsite: func(host string) bool {
 			return s.gateway.isWebsite(host) && !strings.EqualFold(host, hostOf(s.console.URL()))

@@ -13,6 +13,8 @@ import (
 type Mover interface {
 	// Move tells the gateway which names are still in MinIO's files. After Provision, it is nil if there are none.
 	Move() *moving.Move
+	// CORSOrigins replace those of the gateway, unless they are nil. They are known after Provision.
+	CORSOrigins() []string
 	// Status is nil unless a move is under way.
 	Status() *movestatus.Status
 	Obey(context.Context, movestatus.Order) (movestatus.Status, error)
@@ -34,7 +36,20 @@ func (s *runningServer) attachMover() {
 		others(r)
 		p.NoteRequest(r)
 	}
-	s.gateway.cfg.Move = p.Move
+	s.gateway.cfg.Complete = func(cfg *s3.Config) {
+		cfg.Move = p.Move()
+		if origins := p.CORSOrigins(); origins != nil {
+			cfg.CORSOrigins = origins
+		}
+	}
+}
+
+// findMove returns nil until the server has started, and if no object is left to move.
+func (s *runningServer) findMove() *moving.Move {
+	if p := s.cfg.Provisioner; p != nil && p.Obstacle() == nil {
+		return p.Move()
+	}
+	return nil
 }
 
 func (s *runningServer) describeMove() *movestatus.Status {

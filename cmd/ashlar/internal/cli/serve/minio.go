@@ -2,6 +2,7 @@ package serve
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -125,6 +126,7 @@ func (f *serverFlags) setFromMinIO(server *cobra.Command, a *app.App) error {
 	}
 	m := f.minio
 	f.choosesPorts = f.cfg.Listen == "" && !config.IsGiven(server, "base-port")
+	f.hasOrigins = m.HasOrigins || config.IsGiven(server, "cors-origins")
 	if f.gateway.httpsCert != "" {
 		delete(m.Flags, "allow-http")
 		delete(m.Flags, "https-key")
@@ -146,7 +148,7 @@ func (f *serverFlags) setFromMinIO(server *cobra.Command, a *app.App) error {
 }
 
 func (f *serverFlags) describeForMove() movein.Server {
-	s := movein.Server{HasPeers: len(f.cfg.Peers)+len(f.cfg.Join) > 0, MetadataDisks: len(f.cfg.MetadataDirs)}
+	s := movein.Server{HasPeers: len(f.cfg.Peers)+len(f.cfg.Join) > 0, MetadataDisks: len(f.cfg.MetadataDirs), HasOrigins: f.hasOrigins}
 	if f.setup.Code != "" {
 		s.Code, _ = apply.ParseNewBuckets(f.setup.Code) // The set-up has checked it.
 	}
@@ -197,7 +199,7 @@ func (f *serverFlags) allowReset(memory string) error {
 		}
 	}
 	isKept := func(dir string) bool { return !disks.WasEmptied(memory, dir) }
-	if f.cfg.Listen == "" && len(f.metadataDirs) == 0 && !slices.ContainsFunc(m.Disks, isKept) {
+	if !f.mayHaveOtherFolders() && !slices.ContainsFunc(m.Disks, isKept) {
 		f.cfg.Format = true
 		m.Warnings = append(m.Warnings, "the store of an earlier start is no longer in "+strings.Join(m.Disks, " ")+"; starting with an empty one")
 	}
@@ -208,11 +210,32 @@ func (f *serverFlags) setStoreAside() error {
 	if !f.minio.WantsAgain() {
 		return nil
 	}
-	if f.cfg.Listen != "" || len(f.metadataDirs) > 0 {
+	if f.mayHaveOtherFolders() {
 		return protocol.Errorf(protocol.InvalidArgument, "this store may have other machines or metadata folders, so it is not set aside automatically; "+
 			"rename those folders and %s, and start once with --format", strings.Join(f.minio.Disks, " "))
 	}
 	return f.minio.SetAside()
+}
+
+func (f *serverFlags) mayHaveOtherFolders() bool {
+	return f.cfg.Listen != "" || len(f.metadataDirs) > 0
+}
+
+// serveOrBeginAgain is server.Run. If that refuses an outdated store that has never served a client, it starts with a new one.
+func (f *serverFlags) serveOrBeginAgain(ctx context.Context, a *app.App, cfg server.Config) error {
+	refusal := server.Run(ctx, cfg)
+	if refusal == nil || f.minio == nil || f.mayHaveOtherFolders() {
+		return refusal
+	}
+	if err := f.minio.SetAsideUnserved(refusal); err != nil {
+		return err
+	}
+	cfg.Machine.Logger.Warn("Ashlar's store is set aside, and the move begins again; `ashlar doctor` names its folders", "why", refusal)
+	if err := f.allowReset(a.ServerMemory()); err != nil {
+		return err
+	}
+	cfg.Machine.Format = f.cfg.Format
+	return server.Run(ctx, cfg)
 }
 
 // logMinIO describes MinIO mode, or mentions it if MinIO's variables are set outside it.

@@ -81,6 +81,8 @@ type serverFlags struct {
 	minio *miniomode.Start
 	// choosesPorts is set in that mode if neither the user nor another machine relies on the base port.
 	choosesPorts bool
+	// hasOrigins is movein.Server.HasOrigins.
+	hasOrigins bool
 }
 
 func (f *serverFlags) bind(flags *pflag.FlagSet) {
@@ -211,7 +213,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 		f.minio.SetServer(f.describeForMove())
 		cfg.Provisioner, cfg.Gateway.NoIssuedCertificate = f.minio, f.gateway.allowHTTP
 	}
-	return addSteps(server.Run(cmd.Context(), cfg))
+	return addSteps(f.serveOrBeginAgain(cmd.Context(), a, cfg))
 }
 
 // parseMetadataDirs parses the values of --metadata-dir strictly, because a misread value would move the metadata to an

@@ -65,17 +65,12 @@ func etagOf(o client.Object) string {
 // sendContent serves an object's bytes, always as an attachment. Embedded images and media players ignore that
 // disposition, while a browser that opens the URL downloads the file instead of rendering it.
 func sendContent(r *web.Request) error {
-	at, err := versionParam(r, "at")
-	if err != nil {
-		return err
-	}
-	content, err := r.Client.Get(r.Context(), r.PathValue("bucket"), param(r, "name"),
-		client.WithVersionID(param(r, "version")), client.At(at), client.OnDemand())
+	o, content, err := openContent(r)
 	if err != nil {
 		return err
 	}
 	defer content.Close()
-	o, h := content.Object(), r.W.Header()
+	h := r.W.Header()
 	r.Sandbox()
 	h.Set("Content-Type", mediaOf(o).Type)
 	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": baseOf(o.Name)}))
@@ -93,7 +88,7 @@ type preview struct {
 	IsCut        bool
 }
 
-func readPreview(r *web.Request, o client.Object, which ...client.Option) preview {
+func readPreview(r *web.Request, o client.Object, open func(context.Context) (io.ReadCloser, error)) preview {
 	switch kind := mediaOf(o).Kind; {
 	case o.IsEncrypted():
 		return preview{Reason: "The object is encrypted with a customer-provided key (SSE-C). Only a client with that key can read it."}
@@ -109,7 +104,7 @@ func readPreview(r *web.Request, o client.Object, which ...client.Option) previe
 	// Limit the wait for the preview, so that the rest of the page still loads when the blockservers are down.
 	ctx, cancel := context.WithTimeout(r.Context(), r.Stretch(previewTimeout))
 	defer cancel()
-	head, err := readHead(ctx, r, o, which)
+	head, err := readHead(ctx, open)
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return preview{Reason: "The content has not arrived in time. Load the page again."}
@@ -126,11 +121,11 @@ func readPreview(r *web.Request, o client.Object, which ...client.Option) previe
 	return preview{Kind: "text", Text: string(head), IsCut: isCut}
 }
 
-func readHead(ctx context.Context, r *web.Request, o client.Object, which []client.Option) ([]byte, error) {
-	content, err := r.Client.Get(ctx, o.Bucket, o.Name, append(which, client.IfVersion(o.Version), client.WithRange(0, maxPreviewText))...)
+func readHead(ctx context.Context, open func(context.Context) (io.ReadCloser, error)) ([]byte, error) {
+	content, err := open(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer content.Close()
-	return io.ReadAll(content)
+	return io.ReadAll(io.LimitReader(content, maxPreviewText))
 }

@@ -1,7 +1,9 @@
 package browse
 
 import (
+	"context"
 	"errors"
+	"io"
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
@@ -89,15 +91,22 @@ func (v objectView) render(r *web.Request) error {
 }
 
 func readObject(r *web.Request) (v objectView, err error) {
-	if v.place, err = openPlace(r); err != nil {
+	if v.place, err = openObjects(r); err != nil {
 		return v, err
 	}
 	v.Name, v.VersionID, v.IsOperator, v.CannotShare = param(r, "name"), param(r, "version"), r.Who.Operator, explainNoSharing(r)
+	if v.Moving != nil && v.VersionID == "" {
+		err = v.readMoving(r)
+		return v, err
+	}
 	which := []client.Option{client.WithVersionID(v.VersionID), client.At(v.Moment.Version)}
 	o, missing := r.Client.Stat(r.Context(), v.Bucket, v.Name, which...)
 	switch {
 	case missing == nil:
-		v.Object, v.Preview = &o, readPreview(r, o, which...)
+		v.Object = &o
+		v.Preview = readPreview(r, o, func(ctx context.Context) (io.ReadCloser, error) {
+			return r.Client.Get(ctx, o.Bucket, o.Name, append(which, client.IfVersion(o.Version), client.WithRange(0, maxPreviewText))...)
+		})
 	case !errors.Is(missing, client.ErrNotFound) || v.VersionID != "" || v.At != "":
 		return v, missing
 	}

@@ -68,7 +68,7 @@ func containing(text string) string {
 }
 
 func listObjects(r *web.Request) error {
-	p, err := openPlace(r)
+	p, err := openObjects(r)
 	if err != nil {
 		return err
 	}
@@ -142,6 +142,8 @@ func (v *objectsView) readEntries(r *web.Request) (entries []client.VersionEntry
 	ctx, after := r.Context(), param(r, "after")
 	opts := []client.Option{client.WithPrefix(v.Prefix + v.Query), client.StartAfter(after), client.WithPageSize(web.PageRows + 1)}
 	switch {
+	case v.Moving != nil:
+		return v.Moving.ListFolder(ctx, v.Prefix+v.Query, after, web.PageRows)
 	case v.AllVersions:
 		return web.TakePage(r.Client.ListVersions(ctx, v.Bucket,
 			append(opts, client.WithDelimiter("/"), client.StartAfterVersion(after, param(r, "after-version")))...))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/internal/text"
@@ -23,6 +24,8 @@ type place struct {
 	At       string
 	Snapshot string
 	Moment   client.Moment
+	// Moving is nil unless a part of the current objects is still in MinIO's folders.
+	Moving *s3.MovingBucket
 }
 
 func param(r *web.Request, name string) string { return r.URL.Query().Get(name) }
@@ -102,7 +105,9 @@ func (p place) ImportedNote() string {
 }
 
 // IsFrozen reports whether this view of the bucket is read-only.
-func (p place) IsFrozen() bool { return p.At != "" || p.Settings.Shows.Snapshot != "" }
+func (p place) IsFrozen() bool {
+	return p.At != "" || p.Settings.Shows.Snapshot != "" || p.Moving != nil
+}
 
 // IsVersioned reports that the bucket is known to keep versions.
 func (p place) IsVersioned() bool { return p.Settings.Versioning != client.VersioningOff }

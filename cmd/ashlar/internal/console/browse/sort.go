@@ -25,7 +25,9 @@ var sortColumns = map[string]func(a, b *client.Entry) int{
 // columnHead is the head of a column. URL is empty if the listing cannot be sorted, and Order is the value of aria-sort.
 type columnHead struct{ Text, Class, URL, Order string }
 
-func (v objectsView) canSort() bool { return !v.AllVersions && len(v.Conditions) == 0 }
+func (v objectsView) canSort() bool {
+	return !v.AllVersions && len(v.Conditions) == 0 && v.Moving == nil
+}
 
 // MaxSorted returns the limit for the page's texts.
 func (objectsView) MaxSorted() int { return maxSorted }

@@ -42,7 +42,20 @@ func (s *Server) delegateToBrowser(r *Request) error {
 	}
 	r.Client, r.Request = s.cfg.Client, r.WithContext(client.ForDelegate(r.Context(), d))
 	r.lasting = client.ForDelegate(r.lasting, d)
+	r.delegate = d
 	return nil
+}
+
+// FindMoving returns nil unless the bucket is moving in from MinIO, and this server has MinIO's folders.
+func (r *Request) FindMoving(bucket string) *s3.MovingBucket {
+	if r.server.cfg.Move == nil {
+		return nil
+	}
+	move := r.server.cfg.Move()
+	if !move.IsMoving(bucket) {
+		return nil
+	}
+	return &s3.MovingBucket{Name: bucket, Move: move, Client: r.Client, Delegate: r.delegate}
 }
 
 // DirectContext is the context for r.Direct and r.Admin.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/ashlar/ashlar/internal/minio/movemark"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -34,6 +35,9 @@ func explainError(err error) (status int, title string, p problem) {
 		status, title, p.Next = http.StatusServiceUnavailable, "The cluster does not respond", "Try again. If it persists, `ashlar doctor` names the servers to start."
 	case protocol.UnknownOutcome:
 		p.Next = "The change may still take effect. Check before you repeat it."
+	}
+	if movemark.IsRefusal(err) {
+		title = "The bucket is still moving in"
 	}
 	if o, found := errors.AsType[*protocol.Obstacle](err); found && p.Next == "" {
 		p.Next = Sentence(o.Next)

@@ -61,7 +61,9 @@ type Request struct {
 	out     *response
 	signIn  *signIn
 	lasting context.Context
-	limit   *ratelimit.Request
+	// delegate is nil if Client acts as itself.
+	delegate client.Delegate
+	limit    *ratelimit.Request
 }
 
 // SignInContext is the context for calls of r.Client that outlast the HTTP request. It is canceled when the browser

@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/internal/health/advice"
+	"github.com/ashlar/ashlar/internal/minio/moving"
 	"github.com/ashlar/ashlar/internal/network/clientaddress"
 	"github.com/ashlar/ashlar/internal/pacing/ratelimit"
 	"github.com/ashlar/ashlar/protocol"
@@ -98,6 +99,8 @@ type Config struct {
 	// server that runs the console, which also knows its own disks and links. It may be nil.
 	Place    advice.Place
 	Diagnose func(context.Context) (found []*pb.Finding, isFromLeader bool)
+	// Move may be nil. It returns the move from MinIO of the server that runs the console, or nil.
+	Move func() *moving.Move
 	// Served is called after each request of an upload or download, as a gateway calls s3.Config.Served. It may be nil.
 	Served func(s3.Served)
 	// TrackLoad is that of the process's gateway, and shows the same requests in `ashlar top`. It may be nil.

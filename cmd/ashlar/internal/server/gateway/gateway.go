@@ -22,7 +22,6 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/internal/minio/moving"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
@@ -73,8 +72,8 @@ type Config struct {
 	Limits Limits
 	// Connect may wait for the cluster until its context is done. The client must stay open until Serve has returned.
 	Connect func(context.Context) (*client.Client, s3.Keys, error)
-	// Move may be nil. Otherwise it is called after Connect, and returns S3.Move.
-	Move func() *moving.Move
+	// Complete may be nil. Otherwise it is called after Connect, and adds to S3 what is known only then.
+	Complete func(*s3.Config)
 	// Ready is called when requests are served, unless it is nil.
 	Ready func() error
 	// AllDisksHang, unless it is nil, fails the readiness checks while it returns true. They read only metadata, which
@@ -173,8 +172,8 @@ func runGateway(ctx context.Context, handler *front, cfg Config) (err error) {
 			defer stop()
 		}
 	}
-	if err == nil && cfg.Move != nil {
-		cfg.S3.Move = cfg.Move()
+	if err == nil && cfg.Complete != nil {
+		cfg.Complete(&cfg.S3)
 	}
 	if err == nil {
 		handler.gateway, err = s3.New(cfg.S3)
