@@ -22,8 +22,7 @@ const (
 	FifthRelease = "a44fbc3a"
 	// SixthRelease, 0.6, keeps the flags that decide access in each process, and has no relays.
 	SixthRelease = "514f19ef"
-	// SeventhRelease, 0.7, serves no client until a move from MinIO has ended. It is the newest release with a lower
-	// feature level, so tests that finalize an upgrade begin on it.
+	// SeventhRelease, 0.7, serves no client until a move from MinIO has ended.
 	SeventhRelease = "e68c39f1"
 	// EighthRelease is the last that refuses every repeated CreateBucket.
 	EighthRelease = "9065105c"

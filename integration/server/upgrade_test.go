@@ -51,55 +51,17 @@ func awaitPrinted(m *Machine, part string, args ...string) {
 // Under S3 load, all machines go to this release, back to an earlier one, and forward again. Then the upgrade is finalized.
 func TestUpgradeCanBeUndone(t *testing.T) {
 	needMachines(t)
-	released := cluster.BuildReleased(t, t.Context(), cluster.SeventhRelease)
+	released := cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
 	sixth := cluster.BuildReleased(t, t.Context(), cluster.SixthRelease)
 	skipping := cluster.BuildReleased(t, t.Context(), cluster.FifthRelease)
-	t.Run("plain", func(t *testing.T) { testUpgradeAndBack(t, released, "0.7", false) })
-	t.Run("encrypted", func(t *testing.T) { testUpgradeAndBack(t, released, "0.7", true) })
+	t.Run("plain", func(t *testing.T) { testUpgradeAndBack(t, released, "0.8", false) })
+	t.Run("encrypted", func(t *testing.T) { testUpgradeAndBack(t, released, "0.8", true) })
 	t.Run("skipping a release", func(t *testing.T) { testUpgradeAndBack(t, skipping, "0.5", false) })
 	t.Run("new folders", func(t *testing.T) { testNewFoldersGoBack(t, released) })
 	t.Run("new folders, skipping a release", func(t *testing.T) { testNewFoldersGoBack(t, skipping) })
 	t.Run("the hold of release 0.6", func(t *testing.T) { testEarlierHold(t, skipping, sixth) })
-	t.Run("the hold of release 0.7", func(t *testing.T) { testEarlierHold(t, skipping, released) })
+	t.Run("the hold of release 0.8", func(t *testing.T) { testEarlierHold(t, skipping, released) })
 	t.Run("interrupted finalization", func(t *testing.T) { testInterruptedFinalization(t, released) })
-}
-
-// The last release has today's feature level, so nothing is finalized, and the machines can go back at any time.
-func TestUpgradeWithinAFeatureLevel(t *testing.T) {
-	all := newMachines(t, "one", "two", "three")
-	t.Parallel()
-	one, released := all[0], cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
-	for _, m := range all {
-		m.Env = append(m.Env, "ASHLAR_SERVER_LISTEN="+m.Address)
-		m.SetBinary(released)
-	}
-	first := one.Start("disk")
-	for _, m := range all[1:] {
-		m.Start(append([]string{"disk"}, one.JoinWords()...)...)
-	}
-	awaitVoters := func() { awaitStatus(one, "three voters respond", func(s status) bool { return s.voters() == 3 }) }
-	awaitVoters()
-	c := one.S3(first, first.Key())
-	load := NewLoad(t, c)
-	stop := load.Start(c)
-	install := func(binary string) {
-		for _, m := range all {
-			m.Kill() // The other release has to replay the journals.
-			m.SetBinary(binary)
-			m.Start("disk")
-			awaitVoters()
-			load.AwaitMore(3)
-		}
-		awaitUpgrade(one, "finalized")
-	}
-
-	install(ashlar)
-	// Neither command closes the way back, or says that it is closed.
-	expectFailure(one, "a release before 0.8", "cluster", "upgrade", "hold")
-	awaitPrinted(one, "a release before 0.8", "cluster", "upgrade", "finalize")
-	install(released)
-	stop()
-	load.Verify(c)
 }
 
 func testUpgradeAndBack(t *testing.T, released, version string, isEncrypted bool) {

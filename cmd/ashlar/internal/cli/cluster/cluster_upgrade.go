@@ -32,9 +32,7 @@ func clusterUpgradeCommand(a *app.App) *cobra.Command {
 		Short: "Finalize an upgrade, or keep the way back open",
 		Long: "Until an upgrade is finalized, every server can go back to the previous release, and features that\n" +
 			"need a new format are off. It is finalized by a command, or once all servers have run the new\n" +
-			"release for a week. `ashlar status` says whether going back is still possible.\n\n" +
-			"Between releases with the same feature level, such as 0.8 and 0.9, there is nothing to finalize or\n" +
-			"hold, and the servers can go back at any time.",
+			"release for a week. `ashlar status` says whether going back is still possible.",
 	}
 	add := func(name string, to pb.Upgrade_State, short, long string) {
 		cmd.AddCommand(&cobra.Command{
