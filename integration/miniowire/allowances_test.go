@@ -84,7 +84,7 @@ var unimportant = regexp.MustCompile(strings.Join([]string{
 
 func TestManualListsAllowances(t *testing.T) {
 	var manual string
-	for _, name := range []string{"reference/s3-differences.md", "reference/s3.md", "use/watch.md", "start/from-minio.md"} {
+	for _, name := range []string{"reference/s3-differences.md", "reference/s3.md", "use/watch.md", "reference/minio-mode.md"} {
 		page, err := os.ReadFile("../../docs/" + name)
 		if err != nil {
 			t.Fatal(err)
