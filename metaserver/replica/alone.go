@@ -14,7 +14,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// rule is a part of the rule for reads without a leader (doc.go) that mutation tests can switch off.
+// rule is a part of a rule for linearizable reads (doc.go) that mutation tests can switch off.
 type rule uint8
 
 const (
@@ -23,6 +23,13 @@ const (
 	witnessed
 	changeNotedFirst
 	shownStays
+
+	askedAfter
+	fromMajority
+	noHigherTerm
+	ownEntryFirst
+	sameVoters
+	commitApplied
 )
 
 // replayed is the effect of the entries that the table lacks. It is immutable.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -14,11 +15,15 @@ import (
 )
 
 // asker queries one member for its Raft term, to confirm leadership for linearizable reads. A confirmation round either
-// sends the request itself, or queues it for the asker's goroutine. A new request replaces a queued one.
+// sends the request itself, or queues it for the asker's goroutine. A new request replaces a queued one, because its
+// response counts for all earlier rounds.
 type asker struct {
 	server raft.Server
 	next   chan uint64
 	quit   chan struct{}
+	// heard is the newest response that the asker's goroutine has received, and order counts when. rounds.mu guards both.
+	heard answer
+	order uint64
 
 	mu sync.Mutex
 	// conn is the connection to the member; nil while the asker's goroutine uses it. asked is the number of the
@@ -31,7 +36,7 @@ type asker struct {
 func (a *asker) ask(serial uint64) (sent bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.conn == nil {
+	if a.conn == nil || a.asked != 0 {
 		return false
 	}
 	if a.conn.Send(promptly) != nil {
@@ -140,48 +145,93 @@ func (r *rounds) runAsker(a *asker) {
 	}
 }
 
-// askUntilResponse repeats a request until the member responds or a newer request waits.
+// askUntilResponse sends the request of round serial, and those that follow meanwhile. It connects again until the
+// member has responded to the last one, or that round is over.
 func (r *rounds) askUntilResponse(ctx context.Context, a *asker, serial uint64) {
 	conn, asked := a.takeConn()
-	for first := true; ctx.Err() == nil && (first || len(a.next) == 0); first = false {
-		if !first {
-			sleep.For(ctx, r.redial)
-		}
+	for since := time.Now(); time.Since(since) < r.limit; {
 		if conn == nil {
 			conn, asked = r.dial(ctx, a), 0
 		}
-		if conn == nil {
-			continue
-		}
-		var said link.TermAnswer
-		var err error
-		if asked == serial {
-			said, err = conn.AwaitAnswer(r.timeoutOf(a.server.ID))
-		} else {
-			said, err = conn.Ask(r.timeoutOf(a.server.ID))
-		}
-		if err == nil {
-			a.keepConn(conn)
-			select {
-			case r.answers <- answer{string(a.server.ID), serial, said.Term}:
-			case <-ctx.Done():
+		if conn != nil {
+			first := serial
+			if r.exchange(ctx, a, conn, asked, &serial) {
+				return
 			}
+			if serial != first {
+				since = time.Now()
+			}
+			_ = conn.Close()
+			conn = nil
+		}
+		if !sleep.For(ctx, r.redial) {
 			return
 		}
-		_ = conn.Close()
-		conn = nil
 	}
-	if conn != nil {
-		_ = conn.Close()
+}
+
+// maxUnanswered bounds the requests on one connection that wait for their responses.
+const maxUnanswered = 256
+
+// exchange sends each new request at once, so that a round need not wait for the one before. It keeps the newest round
+// in serial. It returns true, and gives conn back to a, when all requests have their responses. asked is a round whose
+// request is on conn already, or 0.
+func (r *rounds) exchange(ctx context.Context, a *asker, conn *link.TermConn, asked uint64, serial *uint64) bool {
+	type response struct {
+		said link.TermAnswer
+		err  error
+	}
+	received, isReceiving := make(chan response, 1), false
+	timeout := r.timeoutOf(a.server.ID)
+	var unanswered []uint64
+	if asked != 0 {
+		unanswered = append(unanswered, asked)
+	}
+	for {
+		if *serial > asked && len(unanswered) < maxUnanswered {
+			if conn.SendNext(timeout) != nil {
+				return false
+			}
+			asked, unanswered = *serial, append(unanswered, *serial)
+		}
+		if !isReceiving {
+			isReceiving = true
+			r.group.Go(func() {
+				said, err := conn.ReceiveNext(timeout)
+				received <- response{said, err}
+			})
+		}
+		select {
+		case *serial = <-a.next:
+		case got := <-received:
+			if got.err != nil {
+				return false
+			}
+			heard := answer{got.said, unanswered[0]}
+			unanswered, isReceiving = unanswered[1:], false
+			isDone := len(unanswered) == 0 && *serial <= asked
+			if isDone {
+				a.keepConn(conn)
+			}
+			r.noteAnswer(a, heard)
+			if isDone {
+				return true
+			}
+		case <-ctx.Done():
+			return false
+		}
 	}
 }
 
 func (r *rounds) dial(ctx context.Context, a *asker) *link.TermConn {
-	ctx, cancel := context.WithTimeout(ctx, r.timeoutOf(a.server.ID))
+	ctx, cancel := context.WithTimeout(ctx, roundTripsOfDial*r.timeoutOf(a.server.ID))
 	defer cancel()
-	conn, err := r.layer.DialTerm(ctx, string(a.server.ID), "")
+	conn, err := r.connect(ctx, string(a.server.ID), "")
 	if err != nil {
 		return nil
 	}
 	return conn
 }
+
+// roundTripsOfDial counts the handshakes of TCP, TLS and the Raft port.
+const roundTripsOfDial = 3

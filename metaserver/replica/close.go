@@ -70,6 +70,7 @@ func (r *Replica) shutDown(ctx context.Context, courtesy bool) error {
 	}
 	r.endOnce.Do(func() { close(r.ended) })
 	r.rounds.close()
+	r.roundsAsFollower.close()
 	err := r.layer.Close()
 	r.cfg.elector.countPort(r.id, -1)
 	r.cfg.elector.remove(r)

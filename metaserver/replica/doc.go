@@ -46,15 +46,16 @@
 //     these voters is among those that were asked. That is true in this configuration, and
 //     in any that differs by one member. This voter has voted after it was asked, and so
 //     after the read arrived.
-//  3. So every command that was acknowledged before the read arrived was acknowledged by
-//     this leader or by a leader of a lower term. This leader has applied its own commands
-//     before it acknowledged them. The commands of earlier leaders were committed when this
-//     leader was elected. So they are in its log before the first entry of its own term,
-//     which it has applied.
+//  3. So every command that was committed before the read arrived was committed by
+//     this leader or by a leader of a lower term. The commands of earlier leaders are in its
+//     log before the first entry of its own term, which it has applied. So none lies beyond
+//     its commit index.
 //
-// Therefore the leader's applied state is new enough at any moment after the voters have
-// responded. No clock is used, and nothing is written. Raft's own VerifyLeader is not
-// enough, because it also counts acknowledgements that were given before the read arrived.
+// Therefore any state that has the commands up to that index is new enough. A follower may
+// ask the voters too, and the leader for that index (ViewAsFollower; docs/internals/proofs.md
+// names each part of the rule). No clock is used, and nothing is written. Raft's own
+// VerifyLeader is not enough, because it also counts acknowledgements that were given before
+// the read arrived.
 // Asking voters until a majority has responded is called a round. Reads that arrive together
 // share a round, and a round never counts a response to an older request.
 //

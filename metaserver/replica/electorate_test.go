@@ -13,12 +13,11 @@ import (
 // only a member without a vote has no majority.
 func TestElectorate(t *testing.T) {
 	servers := []raft.Server{{ID: "a"}, {ID: "b"}, {ID: "c"}, {ID: "watching", Suffrage: raft.Nonvoter}}
-	voters := func() []raft.Server { return servers }
-	others, need, err := (&rounds{id: "a", voters: voters}).otherVoters()
+	others, need, err := otherVoters(servers, "a")
 	if err != nil || need != 1 || !slices.Equal(others, servers[1:3]) {
 		t.Errorf("asks %v for %d answers, error %v", others, need, err)
 	}
-	if _, _, err := (&rounds{id: "watching", voters: voters}).otherVoters(); protocol.KindOf(err) != protocol.NotLeader {
+	if _, _, err := otherVoters(servers, "watching"); protocol.KindOf(err) != protocol.NotLeader {
 		t.Errorf("a member without a vote: %v", err)
 	}
 }

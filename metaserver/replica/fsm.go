@@ -191,9 +191,19 @@ func (p *progress) read() (uint64, protocol.Version) {
 
 // awaitVersion returns once version has been reached, or with ctx's error.
 func (p *progress) awaitVersion(ctx context.Context, version protocol.Version) error {
+	return p.await(ctx, func() bool { return !p.version.Less(version) })
+}
+
+// awaitIndex returns once the command at index has been applied, or with ctx's error.
+func (p *progress) awaitIndex(ctx context.Context, index uint64) error {
+	return p.await(ctx, func() bool { return p.index >= index })
+}
+
+// await calls isReached with mu held.
+func (p *progress) await(ctx context.Context, isReached func() bool) error {
 	for {
 		p.mu.Lock()
-		if !p.version.Less(version) {
+		if isReached() {
 			p.mu.Unlock()
 			return nil
 		}

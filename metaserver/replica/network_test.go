@@ -1,10 +1,12 @@
 package replica
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 )
@@ -18,7 +20,20 @@ type network struct {
 	dials map[[2]string]int
 	// narrow has the ports and members to and from which large writes are lost.
 	narrow sync.Map
-	gates  map[[2]string]chan struct{} // by from and to: answers to from wait until the channel is closed
+	// entryGates has a channel by from and to: calls with or without entries wait until it is closed.
+	entryGates sync.Map
+	// afterWrite has a heldAfter by from and to.
+	afterWrite sync.Map
+	// While losesTermRequests is set, they are only counted.
+	losesTermRequests atomic.Bool
+	lostTermRequests  atomic.Int64
+	gates             map[[2]string]chan struct{} // by from and to: answers to from wait until the channel is closed
+}
+
+// heldAfter lets the first write with some bytes pass, and makes it the last: later entries wait for the gate.
+type heldAfter struct {
+	content []byte
+	gate    chan struct{}
 }
 
 // wire is a connection, with the names of the member that has dialed it and of the other
@@ -95,9 +110,20 @@ func (w *wire) Write(p []byte) (int, error) {
 	isLost := len(p) > 1400 && (fromNarrow || toNarrow)
 	w.isStuck = w.isStuck || isLost
 	isStuck := w.isStuck
+	if w.role == link.RoleTerm && len(p) == 8 && w.net.losesTermRequests.Load() {
+		w.net.lostTermRequests.Add(1)
+		isStuck = true
+	}
 	w.mu.Unlock()
 	if isStuck {
 		return len(p), nil
+	}
+	key := [2]string{w.from, w.to}
+	if gate, ok := w.net.entryGates.Load(key); ok && bytes.Contains(p, []byte("PrevLogEntry")) {
+		<-gate.(chan struct{})
+	}
+	if held, ok := w.net.afterWrite.Load(key); ok && bytes.Contains(p, held.(heldAfter).content) {
+		w.net.entryGates.Store(key, held.(heldAfter).gate)
 	}
 	return w.Conn.Write(p)
 }
@@ -148,6 +174,17 @@ func (n *network) holdAnswers(from string, to ...*member) (release func()) {
 	})
 }
 
+// holdEntries delays the entries and heartbeats that a leader sends to a member, until release is called. Votes and
+// requests for the term pass.
+func (n *network) holdEntries(from, to *member) (release func()) {
+	gate, key := make(chan struct{}), [2]string{from.name, to.name}
+	n.entryGates.Store(key, gate)
+	return sync.OnceFunc(func() {
+		n.entryGates.Delete(key)
+		close(gate)
+	})
+}
+
 // isolate cuts a member off from all others.
 func (g *group) isolate(m *member) {
 	for _, o := range g.members {
@@ -161,6 +198,14 @@ func (n *network) heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	clear(n.cuts)
+}
+
+// cutDialed is cut for only the connections that from dials.
+func (n *network) cutDialed(from, to string) {
+	n.mu.Lock()
+	n.cuts[[2]string{from, to}] = true
+	n.mu.Unlock()
+	n.closeDialed(from, to)
 }
 
 // closeDialed closes the connections that from has dialed to to.

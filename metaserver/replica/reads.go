@@ -32,7 +32,7 @@ func (r *Replica) View(ctx context.Context, level pb.Level, min protocol.Version
 		if err := r.checkNotOvertaken(); err != nil {
 			return nil, err
 		}
-		return r.viewAfter(ctx, r.rounds.awaitRound)
+		return r.viewAfter(ctx, r.awaitProofAsLeader)
 	case pb.Level_LEVEL_SESSION:
 		if _, v := r.progress.read(); !v.Less(min) {
 			return r.states.view()
@@ -41,6 +41,16 @@ func (r *Replica) View(ctx context.Context, level pb.Level, min protocol.Version
 	default:
 		return nil, protocol.Errorf(protocol.InvalidArgument, "unknown read level %d", level)
 	}
+}
+
+// ViewAsFollower is a linearizable View on a voter that does not lead. It takes one round trip to the leader and to as
+// many other voters as a majority needs. The error is NotLeader if this member lags or knows no leader. The caller must
+// have seen feature level 9: an earlier leader may show an older state than its followers.
+func (r *Replica) ViewAsFollower(ctx context.Context) (state.View, error) {
+	if err := r.checkServing(); err != nil {
+		return nil, err
+	}
+	return r.viewAfter(ctx, r.awaitProofAsFollower)
 }
 
 // viewAfter calls wait, within the limits of reads, and returns a view taken after that.

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -41,7 +40,9 @@ type Replica struct {
 	engine    engine
 	batcher   *batcher
 	lead      *leadership
-	rounds    *rounds
+	// rounds prove the reads of a leader, and roundsAsFollower those of a follower.
+	rounds, roundsAsFollower *rounds
+
 	reads     atomic.Int64
 	watcher   watcher
 	followers followers
@@ -265,7 +266,7 @@ func (r *Replica) startPortAndRaft() (err error) {
 	r.layer = link.New(link.Config{
 		Listener: r.cfg.Listener, Advertise: r.cfg.Advertise, ID: r.id, Cluster: r.Cluster, Guard: guard,
 		Places: r.AddressesOf, Removed: r.isRemovedForSure, Term: r.termAnswer, Mark: r.ownMark, Trust: r.cfg.Trust, Refused: r.cfg.Refused, Dial: r.cfg.dial,
-		Ports: r.portsOf, Yields: r.yieldsElection,
+		Leader: r.leaderAnswer, Ports: r.portsOf, Yields: r.yieldsElection,
 		HandshakeTimeout: r.cfg.DialTimeout, Silence: r.cfg.DialTimeout,
 		MaxConnections: MaxConnections, MaxCall: MaxCall, MaxInstall: math.MaxInt64, Kept: r.describeKept, Logger: r.cfg.Logger,
 	})
@@ -292,12 +293,8 @@ func (r *Replica) startPortAndRaft() (err error) {
 		r.lead.watch, r.lead.interval = r.watchPeers, nil
 	}
 	r.lead.start()
-	r.rounds = &rounds{
-		id: r.id, layer: r.layer, lead: r.lead, voters: r.servers, ownTerm: r.logs.Term,
-		limit: r.cfg.ReadTimeout, redial: r.cfg.Pace / 20,
-		timeoutOf: func(id raft.ServerID) time.Duration { return r.chooseTimeout(string(id), r.cfg.HeartbeatTimeout) },
-	}
-	r.rounds.start()
+	r.rounds = r.newRounds(r.layer.DialTerm, r.requestAsLeader)
+	r.roundsAsFollower = r.newRounds(r.layer.DialLeader, r.requestAsFollower)
 	r.batcher = newBatcher(func(entry []byte) raft.ApplyFuture {
 		return endWith(r.raftNode().ApplyLog(raft.Log{Data: entry}, 0), r.ended)
 	}, r.cfg.inFlight)

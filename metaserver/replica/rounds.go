@@ -14,71 +14,92 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// rounds confirms that this member still leads, by asking the voters for their terms
-// (doc.go, Linearizable reads). One round runs at a time. Reads that arrive during a round
-// share the next one, so that every round starts after its reads have arrived.
+// rounds confirms who leads, by asking the voters for their terms (doc.go, Linearizable reads). Reads that arrive during
+// a round share the next one, so that every round starts after its reads have arrived.
 //
-// One of the reads runs the round itself, because waking other goroutines takes longer than
-// the request. If not enough members respond at once, runSlowRounds takes over.
+// One of the reads runs the round itself, because waking other goroutines takes longer than the request. If not enough
+// members respond at once, the round continues in the background, and the next one may begin before it ends.
 type rounds struct {
-	id     string
-	layer  *link.Layer
-	lead   *leadership
-	voters func() []raft.Server
+	// request returns what a round that begins now must confirm.
+	request func() (termRequest, error)
+	connect func(ctx context.Context, id, addr string) (*link.TermConn, error)
 	// ownTerm is this member's current term.
 	ownTerm func() uint64
-	// limit is the timeout of one leadership confirmation round. redial is the pause before a request is retried.
+	leftOut *leftOut
+	// limit is the timeout of one round. redial is the pause before a request is retried.
 	limit, redial time.Duration
 	// timeoutOf returns the timeout of one request to a voter.
 	timeoutOf func(raft.ServerID) time.Duration
 
 	mu sync.Mutex
-	// waiting is the next leadership confirmation round, if reads are waiting for one. running is set while a round
-	// runs, or while a waiting read is about to start the next one.
-	waiting *round
-	running bool
+	// waiting is the next round, if reads are waiting for one. newest is the round that keeps it from beginning.
+	waiting, newest *round
+	// answered is closed and replaced whenever an asker has a response, and answers counts these.
+	answered chan struct{}
+	answers  uint64
+	// prompt holds the ids of the voters that responded fastest the last time all were queried, and took is how long that
+	// round lasted.
+	prompt []string
+	took   time.Duration
 
-	slow  chan *round
 	stop  chan struct{}
 	group sync.WaitGroup
-	// byRead is held while a read's goroutine runs a leadership confirmation round, so that close can wait for it.
+	// byRead is held while a read's goroutine begins a round, so that close can wait for it. It guards the rest.
 	byRead sync.Mutex
-
-	// Only the leadership confirmation round in progress uses the following fields.
-	askers  map[string]*asker
-	answers chan answer
-	serial  uint64
-	// prompt holds the ids of the voters that responded fastest the last time all were queried. They are queried first.
-	prompt []string
+	askers map[string]*asker
+	serial uint64
 }
 
-// promptly is how long a leadership confirmation waits for the fastest voters before it queries all of them. Most
-// responses take well under a millisecond.
-const promptly = 2 * time.Millisecond
+const (
+	// promptly is how long a round waits for the fastest voters before it queries all of them. On a LAN, most responses
+	// take well under a millisecond.
+	promptly = 2 * time.Millisecond
+	// roundsPerTrip is how many rounds may begin in the time that one takes. A read waits for at most that part of it.
+	roundsPerTrip = 16
+)
 
 // errNotPrompt means that members did not respond promptly, or have no connection yet.
 var errNotPrompt = errors.New("not enough members responded promptly")
 
-// round is one check whether this member still leads, shared by all reads that wait for it.
-// err is set before done is closed.
+// round is one confirmation, shared by all reads that wait for it. Its outcome is set before done is closed.
 type round struct {
-	done chan struct{}
-	err  error
-	// turn receives a token when this leadership check may start. The waiting read that takes the token runs the check.
+	done   chan struct{}
+	commit commit
+	err    error
+	// turn receives a token when the round may start. The waiting read that takes the token runs it.
 	turn chan struct{}
 }
 
-// answer is the Raft term that a member reported in leadership confirmation round number serial.
-type answer struct {
-	id     string
-	serial uint64
-	term   uint64
+// commit is the last entry that the leader of a term had committed, at some moment after a round began.
+type commit struct {
+	leader      string
+	term, index uint64
 }
 
-func (r *rounds) start() {
-	r.slow, r.stop = make(chan *round, 1), make(chan struct{})
-	r.askers, r.answers = map[string]*asker{}, make(chan answer, 4*protocol.MaxMetaservers)
-	r.group.Go(r.runSlowRounds)
+// answer is what a member has reported in the round with the number serial.
+type answer struct {
+	link.TermAnswer
+	serial uint64
+}
+
+// termRequest is the condition that a round checks: at least need other voters report a term no higher than that of the
+// commit.
+type termRequest struct {
+	// The index is 0 if the leader is among the others. It must then tell its index, and have the same voters.
+	commit
+	voters uint64
+	others []raft.Server
+	need   int
+	// moved closes when this member's leadership changes.
+	moved <-chan struct{}
+}
+
+func (r *Replica) newRounds(connect func(context.Context, string, string) (*link.TermConn, error), request func() (termRequest, error)) *rounds {
+	return &rounds{
+		request: request, connect: connect, ownTerm: r.logs.Term, leftOut: &r.leftOut, limit: r.cfg.ReadTimeout, redial: r.cfg.Pace / 20,
+		timeoutOf: func(id raft.ServerID) time.Duration { return r.chooseTimeout(string(id), r.cfg.HeartbeatTimeout) },
+		answered:  make(chan struct{}), stop: make(chan struct{}), askers: map[string]*asker{},
+	}
 }
 
 func (r *rounds) close() {
@@ -88,15 +109,12 @@ func (r *rounds) close() {
 	r.group.Wait()
 }
 
-// awaitRound waits for a leadership confirmation round that starts after the call, and returns its error.
-func (r *rounds) awaitRound(ctx context.Context) error {
+// awaitRound waits for a round that starts after the call, and returns its outcome.
+func (r *rounds) awaitRound(ctx context.Context) (commit, error) {
 	r.mu.Lock()
 	if r.waiting == nil {
 		r.waiting = &round{done: make(chan struct{}), turn: make(chan struct{}, 1)}
-		if !r.running {
-			r.running = true
-			r.waiting.turn <- struct{}{}
-		}
+		r.giveTurn()
 	}
 	mine := r.waiting
 	r.mu.Unlock()
@@ -105,123 +123,94 @@ func (r *rounds) awaitRound(ctx context.Context) error {
 		case <-mine.turn:
 			r.runRound(mine)
 		case <-mine.done:
-			return mine.err
+			return mine.commit, mine.err
 		case <-ctx.Done():
-			return context.Cause(ctx)
+			return commit{}, context.Cause(ctx)
 		case <-r.stop:
-			return errClosed()
+			return commit{}, errClosed()
 		}
 	}
 }
 
-// runRound runs one leadership confirmation round. If voters respond slowly, the round continues in the background
-// after runRound returns.
-func (r *rounds) runRound(now *round) {
-	r.mu.Lock()
-	r.waiting = nil
-	r.mu.Unlock()
-	err := r.confirmPromptly()
-	if errors.Is(err, errNotPrompt) {
-		r.slow <- now // never blocks, because only one round runs
-		return
-	}
-	r.endRound(now, err)
-}
-
-// confirmPromptly is the fast path of a leadership confirmation: it queries the fastest voters on the reader's
-// goroutine.
-func (r *rounds) confirmPromptly() error {
-	r.byRead.Lock()
-	defer r.byRead.Unlock()
-	select {
-	case <-r.stop:
-		return errClosed()
-	default:
-	}
-	r.serial++
-	return r.confirmLeadership(r.askPromptMembers)
-}
-
-// endRound delivers the outcome of a leadership confirmation round to the waiting reads, and lets the next round start.
-func (r *rounds) endRound(now *round, err error) {
-	now.err = err
-	close(now.done)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.running = r.waiting != nil; r.running {
+// giveTurn lets the waiting round start, unless another keeps it back. The caller holds mu.
+func (r *rounds) giveTurn() {
+	if r.newest == nil && r.waiting != nil {
+		r.newest = r.waiting
 		r.waiting.turn <- struct{}{}
 	}
 }
 
-// runSlowRounds completes the leadership confirmations that the fast path could not, by querying all voters.
-func (r *rounds) runSlowRounds() {
-	for {
-		select {
-		case now := <-r.slow:
-			r.endRound(now, r.confirmLeadership(r.askAllMembers))
-		case <-r.stop:
-			return
-		}
+// admitNext lets the round after now start.
+func (r *rounds) admitNext(now *round) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.newest == now {
+		r.newest = nil
+		r.giveTurn()
 	}
 }
 
-// termRequest is the condition that a round checks: at least need other voters report a term no higher than term. moved
-// closes when this member's leadership changes.
-type termRequest struct {
-	term   uint64
-	others []raft.Server
-	need   int
-	moved  <-chan struct{}
+// runRound runs one round. If voters respond slowly, the round continues in the background after runRound returns.
+func (r *rounds) runRound(now *round) {
+	r.mu.Lock()
+	r.waiting = nil
+	prompt, spacing := r.prompt, max(promptly, r.took/roundsPerTrip)
+	r.mu.Unlock()
+	r.byRead.Lock()
+	defer r.byRead.Unlock()
+	select {
+	case <-r.stop:
+		r.endRound(now, commit{}, errClosed())
+		return
+	default:
+	}
+	begun := time.Now()
+	r.serial++
+	q, err := r.request()
+	if err == nil {
+		r.stopGoneAskers(q.others)
+		err = r.askPromptMembers(q, prompt)
+	}
+	if !errors.Is(err, errNotPrompt) {
+		r.endRound(now, q.commit, err)
+		return
+	}
+	serial, asked := r.serial, make([]*asker, len(q.others))
+	for i, s := range q.others {
+		asked[i] = r.askerFor(s)
+		asked[i].setRequest(serial)
+	}
+	r.group.Go(func() {
+		overlap := time.AfterFunc(spacing-time.Since(begun), func() { r.admitNext(now) })
+		defer overlap.Stop()
+		confirmed, err := r.awaitAnswers(q, serial, asked)
+		r.endRound(now, confirmed, err)
+	})
 }
 
-// confirmLeadership runs one round. It succeeds if this member leads, has applied an entry
-// of its term, and a majority of voters, itself included, has no higher term.
-func (r *rounds) confirmLeadership(ask func(termRequest) error) error {
-	lead, moved := r.lead.current()
-	if !lead.Leader {
-		return errNotLeader()
+// endRound counts this member's own term, delivers the outcome to the waiting reads, and lets the next round start.
+func (r *rounds) endRound(now *round, confirmed commit, err error) {
+	if err == nil && r.isHigher(r.ownTerm(), confirmed.term) {
+		err = errNotLeader()
 	}
-	others, need, err := r.otherVoters()
-	if err != nil {
-		return err
-	}
-	r.stopGoneAskers(others)
-	if err := ask(termRequest{lead.Term, others, need, moved}); err != nil {
-		return err
-	}
-	if r.ownTerm() != lead.Term {
-		return errNotLeader()
-	}
-	return nil
+	now.commit, now.err = confirmed, err
+	close(now.done)
+	r.admitNext(now)
 }
 
-// otherVoters returns the other voters, and how many of them make a majority together with this
-// member.
-func (r *rounds) otherVoters() (others []raft.Server, need int, err error) {
-	votes, voters := false, 0
-	for _, s := range r.voters() {
-		if s.Suffrage != raft.Voter {
-			continue
-		}
-		voters++
-		if string(s.ID) == r.id {
-			votes = true
-			continue
-		}
-		others = append(others, s)
-	}
-	if !votes {
-		return nil, 0, errNotLeader()
-	}
-	return others, voters / 2, nil
+func (r *rounds) isHigher(term, ofLeader uint64) bool {
+	return term > ofLeader && r.leftOut.enforces(noHigherTerm)
 }
 
 // askPromptMembers queries the terms of only as many voters as a majority needs, because each request costs CPU time at
 // both ends. It prefers the voters that were fastest before, and runs on the calling goroutine. It returns errNotPrompt
-// if too few respond in time.
-func (r *rounds) askPromptMembers(q termRequest) error {
+// if too few respond in time, and on a follower, whose leader is far away.
+func (r *rounds) askPromptMembers(q termRequest, prompt []string) error {
+	if q.index == 0 {
+		return errNotPrompt
+	}
 	slices.SortStableFunc(q.others, func(x, y raft.Server) int {
-		return cmp.Compare(slices.Index(r.prompt, string(y.ID)), slices.Index(r.prompt, string(x.ID)))
+		return cmp.Compare(slices.Index(prompt, string(y.ID)), slices.Index(prompt, string(x.ID)))
 	})
 	asked := make([]*asker, 0, protocol.MaxMetaservers)
 	for _, s := range q.others[:q.need] {
@@ -236,40 +225,72 @@ func (r *rounds) askPromptMembers(q termRequest) error {
 		if err != nil {
 			return errNotPrompt
 		}
-		if said.Term > q.term {
+		if r.isHigher(said.Term, q.term) {
 			return errNotLeader()
 		}
 	}
 	return nil
 }
 
-// askAllMembers asks all members at the same time until enough have responded. It counts each
-// member once.
-func (r *rounds) askAllMembers(q termRequest) error {
-	for _, s := range q.others {
-		r.askerFor(s).setRequest(r.serial)
-	}
-	limit := time.NewTimer(r.limit)
+// noteAnswer wakes the rounds that wait in the background.
+func (r *rounds) noteAnswer(a *asker, heard answer) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.answers++
+	a.heard, a.order = heard, r.answers
+	close(r.answered)
+	r.answered = make(chan struct{})
+}
+
+// awaitAnswers waits until enough members have responded to the request of round serial, or to a later one.
+func (r *rounds) awaitAnswers(q termRequest, serial uint64, asked []*asker) (commit, error) {
+	begun, limit := time.Now(), time.NewTimer(r.limit)
 	defer limit.Stop()
-	said := make([]string, 0, protocol.MaxMetaservers)
-	for len(said) < q.need {
+	for {
+		r.mu.Lock()
+		confirmed, said, err := r.countAnswers(q, serial, asked)
+		isConfirmed := err == nil && confirmed.index > 0 && len(said) >= q.need
+		if isConfirmed {
+			r.prompt, r.took = said[:q.need], time.Since(begun)
+		}
+		answered := r.answered
+		r.mu.Unlock()
+		if isConfirmed || err != nil {
+			return confirmed, err
+		}
 		select {
-		case a := <-r.answers:
-			if a.serial != r.serial || slices.Contains(said, a.id) {
-				continue
-			}
-			if a.term > q.term {
-				return errNotLeader()
-			}
-			said = append(said, a.id)
+		case <-answered:
 		case <-q.moved:
-			return errNotLeader()
+			return confirmed, errNotLeader()
 		case <-limit.C:
-			return protocol.Errorf(protocol.Unavailable, "a majority of metaservers did not respond within %v", r.limit)
+			return confirmed, protocol.Errorf(protocol.Unavailable, "a majority of metaservers did not respond within %v", r.limit)
 		case <-r.stop:
-			return errClosed()
+			return confirmed, errClosed()
 		}
 	}
-	r.prompt = said
-	return nil
+}
+
+// countAnswers returns the ids of the members that have responded, the fastest first. The caller holds mu.
+func (r *rounds) countAnswers(q termRequest, serial uint64, asked []*asker) (confirmed commit, said []string, err error) {
+	confirmed = q.commit
+	slices.SortFunc(asked, func(x, y *asker) int { return cmp.Compare(x.order, y.order) })
+	for _, a := range asked {
+		id, heard := string(a.server.ID), a.heard
+		isEarlier := heard.serial < serial && r.leftOut.enforces(askedAfter)
+		if heard.serial == 0 || isEarlier {
+			continue
+		}
+		if r.isHigher(heard.Term, q.term) {
+			return confirmed, nil, errNotLeader()
+		}
+		if id == q.leader {
+			hasOtherVoters := heard.Voters != q.voters && r.leftOut.enforces(sameVoters)
+			if heard.Commit == 0 || heard.Term != q.term || hasOtherVoters {
+				return confirmed, nil, errNotLeader()
+			}
+			confirmed.index = heard.Commit
+		}
+		said = append(said, id)
+	}
+	return confirmed, said, nil
 }

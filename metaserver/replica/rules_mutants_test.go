@@ -4,6 +4,19 @@ package replica
 
 import "testing"
 
+func TestWhyEachRuleOfProofs(t *testing.T) {
+	for _, s := range proofScenarios {
+		t.Run(s.name, func(t *testing.T) {
+			t.Parallel()
+			err := s.run(t, func(m *member) { m.leftOut.rules.Store(s.rule, nil) })
+			if err == nil {
+				t.Fatal("no read is stale without the rule")
+			}
+			t.Log(err)
+		})
+	}
+}
+
 func TestWhyEachRuleOfReadsWithoutALeader(t *testing.T) {
 	for _, s := range aloneScenarios {
 		t.Run(s.name, func(t *testing.T) {

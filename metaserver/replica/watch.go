@@ -209,7 +209,8 @@ func (r *Replica) isRemovedForSure(id string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), r.cfg.HeartbeatTimeout)
 	defer cancel()
 	if r.IsRemoved(id) {
-		return r.rounds.awaitRound(ctx) == nil && r.IsRemoved(id)
+		_, err := r.rounds.awaitRound(ctx)
+		return err == nil && r.IsRemoved(id)
 	}
 	return r.lostEntries(ctx, id, lead.Term)
 }

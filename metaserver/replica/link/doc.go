@@ -17,6 +17,7 @@
 //     ([Layer.CheckBothWays]).
 //   - roleKept: one response with the files that the member has kept from the transfer of a snapshot.
 //   - roleReport: like [RoleRoom], with the member's links ([Report]).
+//   - roleLeader: like [RoleTerm], with the commit index of a leader, for a follower that serves a read.
 //
 // Raft itself accepts AppendEntries, InstallSnapshot and TimeoutNow from everybody who
 // reaches the port. So this package enforces the rules:
@@ -44,5 +45,5 @@
 //   - *one history*: an AppendEntries RPC carries entries from only one leader's log. Raft reads the entries
 //     concurrently with its main loop, so a leader that was deposed meanwhile sends nothing.
 //
-// Linearizable reads use [RoleTerm] connections to confirm leadership; package replica explains how.
+// Linearizable reads use [RoleTerm] and roleLeader connections to confirm leadership; package replica explains how.
 package link

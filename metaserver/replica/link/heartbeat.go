@@ -156,6 +156,16 @@ func (t *Transport) StepDown(term uint64) {
 	t.offer(&raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term})
 }
 
+// NoteCommit tells this member's own raft that the leader of term has committed the entry index of that term. It is the
+// call without entries that this leader would send next, so raft checks it against the log like any other. It does
+// nothing while raft's main loop is busy.
+func (t *Transport) NoteCommit(leader string, term, index uint64) {
+	t.offer(&raft.AppendEntriesRequest{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(leader), Addr: []byte(leader)},
+		Term:      term, PrevLogEntry: index, PrevLogTerm: term, LeaderCommitIndex: index,
+	})
+}
+
 func (t *Transport) offer(command any) {
 	select {
 	case t.calls <- raft.RPC{Command: command, RespChan: make(chan raft.RPCResponse, 1)}:

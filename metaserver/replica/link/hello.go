@@ -38,6 +38,8 @@ const (
 	roleKept Role = 6
 	// roleReport is RoleRoom, with the member's links after each Room (Report).
 	roleReport Role = 7
+	// roleLeader is RoleTerm, with what a leader has committed after each response (TermAnswer.Commit).
+	roleLeader Role = 8
 )
 
 // Status is the response to a caller's Hello. The numbers are sent to other members, so they
@@ -121,6 +123,8 @@ func isZero(b []byte) bool {
 const (
 	termRequestSize = 8
 	termAnswerSize  = 32
+	// leaderAnswerSize is the length of a response for roleLeader.
+	leaderAnswerSize = termAnswerSize + 16
 )
 
 // TermAnswer is what a member reports about itself, at one moment after the request has
@@ -128,13 +132,18 @@ const (
 //
 //	sequence uint64 │ term uint64 │ last log index uint64 │ applied index uint64
 //
-// A request has only the sequence number.
+// A request has only the sequence number. On a connection of [Layer.DialLeader], this follows:
+//
+//	commit index uint64 │ voters uint64
 type TermAnswer struct {
 	// Term is the member's current term. It has voted in no higher one.
 	Term uint64
 	// LastLog is the index of its last log entry. Applied is the index of the last entry
 	// that it has given to its state.
 	LastLog, Applied uint64
+	// Commit is the member's commit index if it leads in Term and has applied an entry of that term, and otherwise 0.
+	// Voters is then a hash of the voters in its latest configuration.
+	Commit, Voters uint64
 }
 
 func appendTermAnswer(b []byte, seq uint64, a TermAnswer) []byte {
@@ -145,9 +154,13 @@ func appendTermAnswer(b []byte, seq uint64, a TermAnswer) []byte {
 }
 
 func parseTermAnswer(b []byte) (seq uint64, a TermAnswer) {
-	return binary.BigEndian.Uint64(b), TermAnswer{
+	a = TermAnswer{
 		Term:    binary.BigEndian.Uint64(b[8:]),
 		LastLog: binary.BigEndian.Uint64(b[16:]),
 		Applied: binary.BigEndian.Uint64(b[24:]),
 	}
+	if len(b) == leaderAnswerSize {
+		a.Commit, a.Voters = binary.BigEndian.Uint64(b[32:]), binary.BigEndian.Uint64(b[40:])
+	}
+	return binary.BigEndian.Uint64(b), a
 }

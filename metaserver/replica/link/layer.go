@@ -44,6 +44,8 @@ type Config struct {
 	// Term and Mark answer peers' queries for this member's Raft term (RoleTerm) and state checksum (RoleMark).
 	Term func() TermAnswer
 	Mark func() (Mark, error)
+	// Leader is Term with TermAnswer.Commit and Voters (roleLeader). Without it, the role is unsupported.
+	Leader func() TermAnswer
 	// Kept answers a leader that is about to send a snapshot (roleKept). Without it, the role is unsupported.
 	Kept func() (Kept, error)
 	// Trust has the certificate for TLS; nil means no TLS.
@@ -238,8 +240,8 @@ func (l *Layer) serveConn(c *conn) {
 		return
 	}
 	switch role {
-	case RoleTerm:
-		l.serveTerm(c)
+	case RoleTerm, roleLeader:
+		l.serveTerm(c, role)
 	case RoleMark:
 		l.serveMark(c)
 	case RoleRoom, roleReport:
@@ -318,9 +320,9 @@ func (l *Layer) prove(c *conn, id string) error {
 // checkHello validates a caller's handshake and returns the response status. Callers from another cluster are refused.
 func (l *Layer) checkHello(h Hello, parse error) Status {
 	switch own := l.cfg.Cluster(); {
-	case parse != nil || h.Role < RoleRaft || h.Role > roleReport:
+	case parse != nil || h.Role < RoleRaft || h.Role > roleLeader:
 		return StatusUnsupported
-	case h.Role == roleKept && l.cfg.Kept == nil:
+	case h.Role == roleKept && l.cfg.Kept == nil, h.Role == roleLeader && l.cfg.Leader == nil:
 		return StatusUnsupported
 	case own.IsZero():
 		return StatusNotReady
