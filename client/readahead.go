@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/internal/blocks"
+	"github.com/ashlar/ashlar/internal/cluster/readproof"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -270,6 +271,7 @@ func (r *Reader) lookupAgain(ctx context.Context, e extent, throughHold bool) (n
 		q.Hold = nil
 	}
 	q.Level = pb.Level_LEVEL_LINEARIZABLE
+	readproof.Of(ctx).Drop() // The blockservers may have acted on a newer state.
 	ans, err := r.client.lookupObject(ctx, q)
 	if err = r.explainGone(err); protocol.KindOf(err) == protocol.Changed {
 		return now, err

@@ -9,6 +9,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/legacy"
 	"github.com/ashlar/ashlar/client/s3/internal/recent"
+	"github.com/ashlar/ashlar/internal/cluster/readproof"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -238,8 +239,9 @@ func (g *Gateway) finishAdoptions(ctx context.Context) error {
 // adopt migrates a bucket for a request. If that takes too long, the migration continues in the background while the
 // client retries.
 func (g *Gateway) adopt(ctx context.Context, bucket string) error {
+	defer readproof.Of(ctx).Drop()
 	done := g.adoptions.DoChan(bucket, func() (any, error) {
-		ctx, cancel := context.WithTimeout(asGateway(context.WithoutCancel(ctx)), maxAdoption)
+		ctx, cancel := context.WithTimeout(asGateway(readproof.With(context.WithoutCancel(ctx), nil)), maxAdoption)
 		defer cancel()
 		defer g.rows.Forget(bucket)
 		return nil, Adoption{Client: g.client, Progress: g.logAdoption}.Run(ctx, bucket)

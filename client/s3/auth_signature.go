@@ -5,6 +5,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/sigv2"
+	"github.com/ashlar/ashlar/internal/cluster/readproof"
 	"github.com/ashlar/ashlar/internal/s3/sigv4"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -71,6 +72,9 @@ func (q *request) identify(s *signature) error {
 	switch {
 	case err == nil:
 		q.keyID, q.key, q.actor = s.id, Key{Owner: q.ticket.owner}, q.ticket.actor
+		if q.ticket.isDueAtLeader.Swap(false) {
+			*q.http = *q.http.WithContext(readproof.With(q.ctx(), nil))
+		}
 	case protocol.KindOf(err) == protocol.Unsupported:
 		err = q.identifyWithoutTicket(s)
 	case asS3(err).Code == signatureMismatch:

@@ -6,11 +6,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/cluster/readproof"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -26,6 +28,8 @@ type tickets struct {
 	// of credentials that the cluster has rejected.
 	known   map[signerUse][]*ticketOfKey
 	refused map[signer]refusedSigner
+	// shownToLeader has the time at which a request of each key was last sent to the leader on purpose.
+	shownToLeader map[string]time.Time
 	// unsupported is when the cluster last responded that it issues no delegation tokens to this gateway.
 	unsupported time.Time
 }
@@ -35,7 +39,10 @@ func newTickets(cfg Config) *tickets {
 	if _, ok := cfg.Keys.(*ClusterKeys); !ok {
 		return nil
 	}
-	return &tickets{admin: admin.New(cfg.Client), known: map[signerUse][]*ticketOfKey{}, refused: map[signer]refusedSigner{}}
+	return &tickets{
+		admin: admin.New(cfg.Client), known: map[signerUse][]*ticketOfKey{}, refused: map[signer]refusedSigner{},
+		shownToLeader: map[string]time.Time{},
+	}
 }
 
 func (k *tickets) forgetRefusals() {
@@ -78,7 +85,13 @@ type ticketOfKey struct {
 	// given is when the gateway requested the delegation token, and fresh is how long further requests may reuse it.
 	given time.Time
 	fresh time.Duration
+	// isDueAtLeader is set until one request has taken on to read at the leader.
+	isDueAtLeader atomic.Bool
 }
+
+// showToLeaderEvery is how often one request of each key reads at the leader, and not at the nearest voter. Only the
+// leader records when a key was last used.
+const showToLeaderEvery = 10 * time.Minute
 
 // maxSecrets is how many secrets of a key can be valid, during a rotation.
 const maxSecrets = 2
@@ -201,6 +214,10 @@ func (k *tickets) ask(ctx context.Context, s *signature, first access.Ticket) (*
 		actor: actor{ans.GetParent(), ans.GetSession(), ans.GetSubject()}, given: now, fresh: keyMemory,
 		limitSubjects: ans.GetLimitSubjects(), minioAccess: ans.GetMinioAccess(),
 	}
+	if now.Sub(k.shownToLeader[s.id]) > showToLeaderEvery {
+		addBounded(k.shownToLeader, strings.Clone(s.id), now)
+		t.isDueAtLeader.Store(true)
+	}
 	if left := ans.GetSessionLeftMs(); left > 0 { // The ticket outlasts its session, but only for requests that have begun.
 		t.fresh = min(keyMemory, time.Duration(left)*time.Millisecond)
 	}
@@ -219,7 +236,7 @@ func (q *request) renewTicket(ctx context.Context) (access.Ticket, error) {
 	if q.streams { // A stream never finishes, so it must end when its credentials expire.
 		first = ""
 	}
-	t, err := q.gateway.tickets.ask(ctx, q.signed, first)
+	t, err := q.gateway.tickets.ask(readproof.With(ctx, nil), q.signed, first)
 	if err = explainKey(q.keyID, err); err == nil {
 		return t.ticket, nil
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3/internal/legacy"
 	"github.com/ashlar/ashlar/client/s3/internal/md5lanes"
 	"github.com/ashlar/ashlar/client/s3/internal/recent"
+	"github.com/ashlar/ashlar/internal/cluster/readproof"
 	"github.com/ashlar/ashlar/internal/logging/load"
 	"github.com/ashlar/ashlar/internal/logging/loglimit"
 	"github.com/ashlar/ashlar/internal/logging/trace"
@@ -274,6 +275,11 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, v *visit, refusa
 	// Work on a copy, because an http.Handler must not modify its request.
 	own := r.WithContext(g.markForMove(&q.trace))
 	q.http, q.id = own, q.trace.ID()
+	// During a move, requests wait for each other in this process. A health check is about the leader.
+	if own.Context().Value(movingKey{}) == nil && !q.isHealthCheck() {
+		*own = *own.WithContext(readproof.With(own.Context(), &response.proof))
+		defer response.proof.End()
+	}
 	response.watch, q.body.watch = &q.trace.Stopwatch, &q.trace.Stopwatch
 	response.limit, q.body.limit = &q.limit, &q.limit
 	q.followProxy()

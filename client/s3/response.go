@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/cluster/readproof"
 	"github.com/ashlar/ashlar/internal/logging/load"
 	"github.com/ashlar/ashlar/internal/logging/trace"
 	"github.com/ashlar/ashlar/internal/pacing/ratelimit"
@@ -65,6 +66,8 @@ type responseWriter struct {
 	last bool
 	// spells means that header names are sent in S3's spelling.
 	spells bool
+	// proof lets the reads before the response share one proof of leadership.
+	proof readproof.Proof
 	// failed is the error of the connection, if a write has had one.
 	failed error
 }
@@ -74,6 +77,7 @@ func (a *responseWriter) setStatus(status int) { a.status = status }
 
 func (a *responseWriter) WriteHeader(status int) {
 	a.written, a.status = true, status
+	a.proof.End()
 	if a.last {
 		a.Header().Set("Connection", "close")
 	}

@@ -95,6 +95,8 @@ type Config struct {
 	Group func() Group
 	// ProposeInBreakGlassMode, if it is set, is Log.Propose with that mode turned on for only this command.
 	ProposeInBreakGlassMode func(ctx context.Context, cmd *record.Command) (*record.Result, error)
+	// ViewAsFollower, if it is set, is a linearizable Log.View on a voter that does not lead.
+	ViewAsFollower func(ctx context.Context) (state.View, error)
 	// Self is this server's id in the group.
 	Self string
 	// Observed returns what the leader's pings have shown about a blockserver. nil means

@@ -91,7 +91,7 @@ func forClients[Q any, PQ request[Q], A rpc.Message](
 	return endpoint{path: path, roles: trust.Anybody, action: action, namesObjects: needs != nil, effects: does, response: response, mount: func(a *API, s *rpc.Server) {
 		count := a.cfg.Metrics.responseCounter(strings.TrimPrefix(path, "/v1/"))
 		rpc.Handle(s, path, func(ctx context.Context, q PQ) (A, error) {
-			ans, err := answer(a, ctx, q)
+			ans, err := answer(a, limitProof(ctx, path), q)
 			if err != nil {
 				err = a.explainNotLeader(ctx, err)
 			}

@@ -67,6 +67,7 @@ func (a *API) proposeThrough(ctx context.Context, send func(context.Context, *re
 	if err != nil {
 		return nil, a.deferForGarbage(ctx, cmd, err)
 	}
+	a.showApplied(ctx)
 	if cmd.GetCommit() != nil {
 		a.garbage.since.Store(nil)
 	}

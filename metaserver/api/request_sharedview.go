@@ -32,11 +32,14 @@ func (a *API) shareView(ctx context.Context) (context.Context, func()) {
 
 // openView returns a view of the state at a consistency level. The caller closes it.
 func (a *API) openView(ctx context.Context, level pb.Level, min *pb.Version) (state.View, error) {
-	s, _ := ctx.Value(sharedViewKey{}).(*sharedView)
-	if s == nil || level != pb.Level_LEVEL_LINEARIZABLE {
+	if level != pb.Level_LEVEL_LINEARIZABLE {
 		return a.cfg.Log.View(ctx, level, pbversion.From(min))
 	}
-	s.once.Do(func() { s.view, s.err = a.cfg.Log.View(ctx, level, pbversion.From(min)) })
+	s, _ := ctx.Value(sharedViewKey{}).(*sharedView)
+	if s == nil {
+		return a.openLinearizable(ctx, pbversion.From(min))
+	}
+	s.once.Do(func() { s.view, s.err = a.openLinearizable(ctx, pbversion.From(min)) })
 	if s.err != nil {
 		return nil, s.err
 	}

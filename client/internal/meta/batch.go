@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/cluster/readproof"
 	"github.com/ashlar/ashlar/internal/logging/trace"
 	"github.com/ashlar/ashlar/internal/network/clientaddress"
 	"github.com/ashlar/ashlar/protocol"
@@ -59,6 +60,8 @@ func newBatcher(next Caller) *batcher {
 type target struct {
 	addr, path string
 	timeout    time.Duration
+	// isNear asks a follower to serve a linearizable read itself.
+	isNear bool
 }
 
 // callAlone sends one request without a batch.
@@ -101,7 +104,7 @@ func (b *batcher) call(ctx context.Context, to target, req, ans rpc.Message) err
 	if b.calls.Add(1) == 1 || hasOwnHeader || !mayBatch(to.path, req) {
 		return to.callAlone(ctx, b.next, req, ans)
 	}
-	mine := &batched{req: req, done: make(chan struct{}), traced: trace.Touch(ctx, to.addr, b.next)}
+	mine := &batched{req: req, proof: readproof.ToSend(ctx), done: make(chan struct{}), traced: trace.Touch(ctx, to.addr, b.next)}
 	switch b.addToBatch(to, mine) {
 	case sendAlone:
 		return to.callAlone(ctx, b.next, req, ans)
@@ -261,6 +264,10 @@ func (b *batcher) exchange(e *batch) {
 		all.Start(ctx)
 		ctx = &all
 	}
+	proof := e.mergeProofs()
+	if proof != nil {
+		ctx = readproof.Send(ctx, proof)
+	}
 	err := b.next.Call(ctx, e.to.addr, protocol.PathBatch, &e.request, &ans)
 	switch {
 	case protocol.KindOf(err) == protocol.NotFound:
@@ -275,6 +282,9 @@ func (b *batcher) exchange(e *batch) {
 		if err != nil {
 			r.finish(nil, err)
 			continue
+		}
+		if r.proof != nil {
+			r.proof.Show(proof.Shown())
 		}
 		o := ans.GetOutcomes()[i]
 		r.finish(o.GetAnswer(), rpc.BatchError(o))
@@ -314,6 +324,8 @@ func (e *batch) stopWaiting() {
 // batched is one request of a batch.
 type batched struct {
 	req rpc.Message
+	// proof is nil unless the request belongs to an S3 request.
+	proof *readproof.Call
 	// traced is set if the request belongs to a trace.Trace.
 	traced bool
 	// done is closed when response and err are set.

@@ -64,7 +64,7 @@ func (l *leader) Call(ctx context.Context, _, path string, req, ans rpc.Message)
 	return nil
 }
 
-var lookups = target{"a:1", protocol.PathLookup, time.Hour}
+var lookups = target{addr: "a:1", path: protocol.PathLookup, timeout: time.Hour}
 
 // lookUpTogether makes n lookups at the same moment and returns their errors.
 func lookUpTogether(t *testing.T, ctx context.Context, to target, b *batcher, n int, bucket string) []error {

@@ -8,6 +8,9 @@
 //
 // Commits and lookups that are made at the same moment travel as one request (Config.Batch).
 //
+// The reads of one S3 request prove leadership once (proof.go), and go to the nearest voter if the leader is far away
+// (near.go).
+//
 // Reads may be repeated freely. A change carries a client session and a sequence number, and every retry repeats both,
 // so the metaservers run it at most once.
 //

@@ -101,7 +101,7 @@ func findOnce[A any, PA interface {
 	for _, addr := range endpoints {
 		go func() {
 			ans := PA(new(A))
-			err := g.callOnce(ctx, g.cfg.AttemptTimeout, addr, path, req, ans)
+			err := g.callOnce(ctx, target{addr: addr, path: path, timeout: g.cfg.AttemptTimeout}, req, ans)
 			results <- found[PA]{addr, ans, err}
 		}()
 	}

@@ -106,6 +106,8 @@ type Group struct {
 	preferred string
 	// silent holds the unresponsive endpoints, which let an attempt time out and have not responded since (walk.go).
 	silent map[string]struct{}
+	// distances says which voter is nearest (near.go).
+	distances distances
 	// check is the running health check of the metaservers, or nil (watch.go).
 	check *check
 	// roundTrip estimates the round-trip time to the metaservers. It is 0 until a follower has responded.
@@ -216,6 +218,9 @@ func (g *Group) NoteVersion(v protocol.Version) {
 // Read sends an idempotent request. The error has the kind that a server returned, Unavailable if no server responded,
 // or Canceled.
 func (g *Group) Read(ctx context.Context, path string, req, ans rpc.Message) error {
+	if served, err := g.readNear(ctx, path, req, ans); served {
+		return err
+	}
 	err, _ := g.call(ctx, path, req, ans)
 	if protocol.KindOf(err) == protocol.UnknownOutcome {
 		return protocol.Errorf(kindOfSilence(ctx), "%s: no response: %w", path, err)
@@ -304,22 +309,24 @@ func clearerError(before, now error) error {
 	return now
 }
 
-// callOnce sends one request to addr and remembers whether the server responded in time.
-func (g *Group) callOnce(ctx context.Context, timeout time.Duration, addr, path string, req, ans rpc.Message) error {
-	to, begun := target{addr, path, timeout}, time.Now()
+// callOnce sends one request and remembers whether the server responded in time.
+func (g *Group) callOnce(ctx context.Context, to target, req, ans rpc.Message) error {
+	addr, begun := to.addr, time.Now()
+	ctx, proof := attachProof(ctx, to)
 	var err error
 	if g.batcher != nil {
 		err = g.batcher.call(ctx, to, req, ans)
 	} else {
 		err = to.callAlone(ctx, g.cfg.Caller, req, ans)
 	}
+	proof.learn(err)
 	if err != nil {
-		g.cfg.Logger.Debug("metaserver call failed", "addr", addr, "path", path, "err", err)
+		g.cfg.Logger.Debug("metaserver call failed", "addr", addr, "path", to.path, "err", err)
 	}
 	switch kind, took := protocol.KindOf(err), time.Since(begun); {
 	case err == nil || kind != protocol.Unavailable && !mayHaveRun(err):
 		g.markResponsive(addr, took, kind == protocol.NotLeader)
-	case took >= timeout || errors.Is(ctx.Err(), context.DeadlineExceeded):
+	case took >= to.timeout || errors.Is(ctx.Err(), context.DeadlineExceeded):
 		g.markSilent(addr)
 	}
 	if protocol.KindOf(err) == protocol.Unauthorized {
@@ -355,10 +362,14 @@ func contextError(ctx context.Context, path string, last error, unknown bool) er
 }
 
 func (g *Group) noteResponse(addr string, ans rpc.Message) {
+	g.noteVersionOf(ans)
+	g.setPreferred(addr)
+}
+
+func (g *Group) noteVersionOf(ans rpc.Message) {
 	if v, ok := ans.(interface{ GetVersion() *pb.Version }); ok && v.GetVersion() != nil {
 		g.NoteVersion(pbversion.From(v.GetVersion()))
 	}
-	g.setPreferred(addr)
 }
 
 // setPreferred makes addr the endpoint to ask first.

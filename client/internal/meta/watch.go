@@ -63,7 +63,7 @@ func (g *Group) attempt(ctx context.Context, addr, path string, req, ans rpc.Mes
 		giveUp()
 	})
 	defer watch.Stop()
-	err := g.callOnce(watched, g.longestAttempt, addr, path, req, ans)
+	err := g.callOnce(watched, target{addr: addr, path: path, timeout: g.longestAttempt}, req, ans)
 	if mayHaveRun(err) && watched.Err() != nil && ctx.Err() == nil {
 		g.markSilent(addr)
 		e := protocol.AsError(err)
@@ -141,6 +141,6 @@ func (g *Group) runCheck(c *check) {
 // askStatus returns one metaserver's local view of the cluster status, without involving the leader.
 func (g *Group) askStatus(ctx context.Context, addr string, timeout time.Duration) (*pb.ClusterStatus, error) {
 	status := &pb.ClusterStatus{}
-	err := target{addr, protocol.PathClusterStatus, timeout}.callAlone(ctx, g.cfg.Caller, &pb.ClusterStatusRequest{Level: pb.Level_LEVEL_STALE}, status)
+	err := target{addr: addr, path: protocol.PathClusterStatus, timeout: timeout}.callAlone(ctx, g.cfg.Caller, &pb.ClusterStatusRequest{Level: pb.Level_LEVEL_STALE}, status)
 	return status, err
 }

@@ -1,5 +1,5 @@
 // Package readproof lets an S3 request prove leadership once, and not for each of its reads
-// (docs/internals/reads.md).
+// (docs/internals/proofs.md).
 //
 // A [Proof] belongs to one S3 request. It remembers the latest position that the request has read or written, its
 // floor. A [Call] carries that floor to a metaserver, and brings back the position that the metaserver has shown. Earlier
