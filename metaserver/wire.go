@@ -115,7 +115,7 @@ func (s *Server) wire() {
 // group converts the replica's status to an api.Group.
 func (s *Server) group() api.Group {
 	st := s.replica.Status()
-	g := api.Group{Leader: st.LeaderID, Silent: s.findSilentMembers(), BadLinks: s.replica.BadLinks()}
+	g := api.Group{Leader: st.LeaderID, Silent: s.findSilentMembers(), BadLinks: s.replica.BadLinks(), Returned: s.replica.Returned()}
 	for _, m := range st.Members {
 		g.Members = append(g.Members, m.ID)
 		if _, isSilent := g.Silent[m.ID]; !isSilent && s.replica.HasLostEntries(m.ID) {

@@ -24,11 +24,12 @@ type WAN struct {
 	carriers sync.WaitGroup
 	closed   chan struct{}
 
-	mu     sync.Mutex
-	chance *rand.Rand
-	loss   float64
-	ends   map[netip.Addr]wanEnd
-	lines  map[direction]*line
+	mu      sync.Mutex
+	chance  *rand.Rand
+	loss    float64
+	carried uint64
+	ends    map[netip.Addr]wanEnd
+	lines   map[direction]*line
 }
 
 // wanEnd is the TUN device of a machine.
@@ -119,6 +120,7 @@ func (w *WAN) enqueue(site string, bytes []byte) {
 		return
 	}
 	l := w.findLine(site, end.site)
+	w.carried += uint64(len(bytes))
 	if l.isCut || w.chance.Float64() < w.loss {
 		return
 	}
@@ -156,6 +158,13 @@ func (w *WAN) SetDelay(from, to string, delay time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.findLine(from, to).delay = delay
+}
+
+// Carried returns the bytes of all IP packets that the sites have sent each other.
+func (w *WAN) Carried() uint64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.carried
 }
 
 // SetLoss drops a share of all packets between sites, from 0 to 1.

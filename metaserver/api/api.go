@@ -56,6 +56,8 @@ type Group struct {
 	Syncs map[string]time.Duration
 	// BadLinks has the links that each member finds broken or slow.
 	BadLinks map[string][]*pb.Link
+	// Returned is as in findings.Facts.
+	Returned []string
 	// HandedOver says when and why each member last handed leadership over. A member that
 	// never did is not in it.
 	HandedOver map[string]string

@@ -93,7 +93,7 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, maxAge ti
 		facts.Clocks = a.clocks.compare(ctx, a.cfg, status)
 	}
 	group := a.cfg.Group()
-	facts.Syncs, facts.HandedOver = group.Syncs, group.HandedOver
+	facts.Syncs, facts.HandedOver, facts.Returned = group.Syncs, group.HandedOver, group.Returned
 	facts.Refused, facts.WithoutRoom = group.Refused, group.WithoutRoom
 	facts.TightRoom, facts.CatchingUp = group.TightRoom, group.CatchingUp
 	facts.BackupEvery, facts.Led = a.cfg.BackupEvery, group.Led

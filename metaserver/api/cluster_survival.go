@@ -8,6 +8,7 @@ import (
 	"github.com/ashlar/ashlar/internal/health/gatewayrecord"
 	"github.com/ashlar/ashlar/internal/network/links"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
+	"github.com/ashlar/ashlar/metaserver/api/findings"
 	"github.com/ashlar/ashlar/metaserver/api/survival"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -21,6 +22,9 @@ const (
 	firstPingPoll = 50 * time.Millisecond
 )
 
+// firstReportWait is how long a running gateway may need to report to a new leader.
+const firstReportWait = 15 * time.Second
+
 // awaitFirstPings waits briefly until the leader has pinged every node once, because it learns a node's disks from the
 // response.
 func (a *API) awaitFirstPings(ctx context.Context) {
@@ -32,7 +36,7 @@ func (a *API) awaitFirstPings(ctx context.Context) {
 	defer cancel()
 	isUnseen := func(n *pb.BlockNode) bool {
 		seen := a.cfg.Observed(protocol.NodeID(n.GetNode()))
-		return seen.Reachable && !seen.Known
+		return seen.IsRecalled || seen.Reachable && !seen.Known
 	}
 	for slices.ContainsFunc(status.GetNodes(), isUnseen) {
 		if !sleep.For(ctx, firstPingPoll) {
@@ -78,24 +82,57 @@ func (a *API) readHardware(r state.Reader, _ struct{}) (*survival.Cluster, error
 			ID: n.GetNode(), Host: survival.HostOf(n.GetAddress()), Machine: n.GetMachine(), Zone: n.GetZone(), Disks: seen.Devices,
 			Down: !seen.Reachable, Doubtful: n.GetSuspect(),
 		})
+		if _, misses := listMissed(seen.BadLinks, status.GetMembers()); len(misses) > 0 {
+			c.Dependents = append(c.Dependents, survival.Dependent{Node: n.GetNode(), Misses: misses})
+		}
 	}
+	return c, a.addGateways(r, c, group, status.GetMembers())
+}
+
+func (a *API) addGateways(r state.Reader, c *survival.Cluster, group Group, members []*pb.MetaMember) error {
 	var hosts []string
 	for _, n := range c.Nodes {
 		hosts = append(hosts, n.Host)
 	}
+	for _, m := range c.Metaservers {
+		hosts = append(hosts, m.Host)
+	}
 	gateways, err := a.listGatewayFacts(r, group)
 	for _, g := range gateways {
-		var misses []uint32
-		for _, l := range g.BadLinks {
-			if l.GetState() == pb.Link_BROKEN {
-				misses = append(misses, l.GetNode())
-			}
+		host := gatewayrecord.Host(g.ID, hosts...)
+		nodes, metaservers := listMissed(g.BadLinks, members)
+		if len(nodes) > 0 {
+			c.Gateways = append(c.Gateways, survival.Gateway{Host: host, Misses: nodes})
 		}
-		if len(misses) > 0 {
-			c.Gateways = append(c.Gateways, survival.Gateway{Host: gatewayrecord.Host(g.ID, hosts...), Misses: misses})
+		if len(metaservers) > 0 {
+			c.Dependents = append(c.Dependents, survival.Dependent{Host: host, Misses: metaservers})
 		}
 	}
-	return c, err
+	if isNewLeader := group.Led > 0 && group.Led < firstReportWait; err != nil || !isNewLeader {
+		return err
+	}
+	records, err := listGatewayRecords(r)
+	for _, id := range records {
+		if !slices.ContainsFunc(gateways, func(g findings.Gateway) bool { return g.ID == id }) {
+			c.UnheardGateway = id
+		}
+	}
+	return err
+}
+
+// listMissed returns the peers of the links that are broken: the ids of nodes, and indexes into members.
+func listMissed(reported []*pb.Link, members []*pb.MetaMember) (nodes []uint32, metaservers []int) {
+	for _, l := range reported {
+		at := slices.IndexFunc(members, func(m *pb.MetaMember) bool { return m.GetId() == l.GetMember() })
+		switch {
+		case l.GetState() != pb.Link_BROKEN:
+		case l.GetNode() != 0:
+			nodes = append(nodes, l.GetNode())
+		case at >= 0:
+			metaservers = append(metaservers, at)
+		}
+	}
+	return nodes, metaservers
 }
 
 func (a *API) deviceOf(member string) uint64 {

@@ -277,6 +277,7 @@ func New(cfg Config) *Dispatcher {
 // term was applied. Then the state has everything that earlier leaders have done.
 func (d *Dispatcher) Run(ctx context.Context, term uint64) {
 	l := newLeading(d, term)
+	l.logFailure(ctx, "reading which nodes are down", d.recallSilences(ctx, &l.sight))
 	d.leading.Store(l)
 	defer d.forgetLeadership()
 	var loops sync.WaitGroup
@@ -347,19 +348,6 @@ func signal(c chan<- struct{}) {
 	case c <- struct{}{}:
 	default:
 	}
-}
-
-// Observed returns what this leader's pings have shown about the node. A server that does
-// not lead knows nothing, and reports the node as reachable.
-func (d *Dispatcher) Observed(node protocol.NodeID) Sighting { return d.leading.Load().observed(node) }
-
-// observed returns a node's health as seen by pings in this term. If l is nil, this server is not the leader, and the
-// node is reported as reachable.
-func (l *leading) observed(node protocol.NodeID) Sighting {
-	if l == nil {
-		return Sighting{Reachable: true}
-	}
-	return l.sight.sightingOf(node)
 }
 
 // propose proposes cmd, adding the wall-clock time and the leader as its author; both are informational. If the result

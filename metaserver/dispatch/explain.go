@@ -95,14 +95,14 @@ func (d *Dispatcher) ExplainBlock(ctx context.Context, h protocol.Hash, ans *pb.
 // healthSight returns what the pings of this leadership have shown of a node.
 func (l *leading) healthSight(n protocol.NodeID) health.Sight {
 	s := l.sight.sightingOf(n)
-	if s.Reachable {
+	if s.Reachable || s.IsRecalled { // No repair begins before this leader has asked.
 		return health.Sight{Answers: s.Known}
 	}
 	return health.Sight{Silent: l.cfg.Now().Sub(s.Since)}
 }
 
 // IsAnswering reports whether a node responds to the pings of this leadership. A node that was
-// not asked yet counts as responding, and so does every node on a server that is not the
+// not asked yet counts as responding unless it is down, and so does every node on a server that is not the
 // leader.
 func (d *Dispatcher) IsAnswering(node protocol.NodeID) bool { return d.Observed(node).Reachable }
 

@@ -213,3 +213,62 @@ func TestAutomaticLayout(t *testing.T) {
 		wait.Until(b.t, "blocks on it", func() bool { return b.isWhole(10, 0) && b.nodeRow(4).Copies > 0 })
 	})
 }
+
+// TestElectionsKeepANodeDown: leaders change more often than a node may be silent, as in a rolling restart.
+func TestElectionsKeepANodeDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const downAfter, awayAfter, term = time.Second, 10 * time.Second, 2 * time.Second
+		b := newBed(t, 4)
+		b.putSettings(&record.Settings{DownAfterMs: uint64(downAfter.Milliseconds()), AwayAfterMs: uint64(awayAfter.Milliseconds())})
+		began := time.Now()
+		for !b.nodeRow(2).Away {
+			if time.Since(began) > awayAfter+term {
+				t.Fatal("the elections postpone the repair")
+			}
+			d, silent := b.newPingingDispatcher()
+			silent.setSilent(2, true)
+			wasDown := b.nodeRow(2).State == pb.NodeState_NODE_STATE_DOWN
+			if wasDown && d.Observed(2).Reachable {
+				t.Fatal("the node is reachable before the new leader's work has begun")
+			}
+			end := b.runDispatcher(d, 1)
+			synctest.Wait()
+			if seen := d.Observed(2); wasDown && (seen.Reachable || seen.Since.Sub(began).Abs() > downAfter/10) {
+				t.Fatalf("after an election, the node is reachable: %v, since %v", seen.Reachable, seen.Since.Sub(began))
+			}
+			time.Sleep(term)
+			end()
+		}
+		if took := time.Since(began); took < awayAfter {
+			t.Errorf("the repair has begun after %v", took)
+		}
+	})
+}
+
+// TestANodeThatHasReturnedUnseenIsNotRepaired: its first ping by the new leader is slow.
+func TestANodeThatHasReturnedUnseenIsNotRepaired(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBed(t, 4)
+		b.putSettings(&record.Settings{DownAfterMs: 1})
+		d, silent := b.newPingingDispatcher()
+		silent.setSilent(2, true)
+		end := b.runDispatcher(d, 1)
+		wait.Until(t, "down", func() bool { return b.nodeRow(2).State == pb.NodeState_NODE_STATE_DOWN })
+		end()
+		time.Sleep(time.Hour)
+		silent.setSilent(2, false)
+		b.runDispatcher(dispatch.New(dispatch.Config{
+			Log: b, Nodes: b, Registry: prometheus.NewRegistry(), Timing: dispatch.Timing{PingEvery: 5 * time.Millisecond},
+			Ping: func(ctx context.Context, addr string) (*pb.BlockserverStatus, error) {
+				if addr == nodeAddress(2) {
+					time.Sleep(time.Second)
+					if b.nodeRow(2).Away {
+						t.Error("its blocks are re-replicated before it was asked")
+					}
+				}
+				return silent.ping(ctx, addr)
+			},
+		}), 1)
+		wait.Until(t, "up", func() bool { return b.nodeRow(2).State == pb.NodeState_NODE_STATE_UP })
+	})
+}

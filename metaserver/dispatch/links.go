@@ -14,8 +14,8 @@ import (
 // need up to mtuprobe.Patience, a pause and one more report to learn that it is back.
 const settleTime = 30 * time.Second
 
-// ResolveLinks returns those of the links, reported by address, that lead to a node which this leader reaches, with the
-// number of that node. Any other link has the silence of its peer as its cause.
+// ResolveLinks returns those of the links, reported by address, that lead to a metaserver or to a node which this leader
+// reaches, with the id of that server. Any other link has the silence of its peer as its cause.
 func (d *Dispatcher) ResolveLinks(reported []*pb.Link) []*pb.Link {
 	l := d.leading.Load()
 	if l == nil {
@@ -24,6 +24,15 @@ func (d *Dispatcher) ResolveLinks(reported []*pb.Link) []*pb.Link {
 	l.sight.mu.Lock()
 	defer l.sight.mu.Unlock()
 	return l.sight.resolveLinks(reported, d.cfg.Now())
+}
+
+func (s *sight) noteMembers(members []*pb.MetaMember) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.members = map[string]string{}
+	for _, m := range members {
+		s.members[m.GetClientAddress()] = m.GetId()
+	}
 }
 
 // resolveLinks needs s.mu.
@@ -39,9 +48,10 @@ func (s *sight) resolveLinks(reported []*pb.Link, now time.Time) (resolved []*pb
 		}
 	}
 	for _, l := range reported[:min(len(reported), prober.MaxLinks)] {
-		if n, found := settled[l.GetAddress()]; found && l.GetState() != pb.Link_WORKS {
+		n, member := settled[l.GetAddress()], s.members[l.GetAddress()]
+		if isKnown := n != 0 || member != ""; isKnown && l.GetState() != pb.Link_WORKS {
 			resolved = append(resolved, &pb.Link{
-				Node: uint32(n), Address: l.GetAddress(), State: l.GetState(), Reason: l.GetReason(), SinceUnixMs: l.GetSinceUnixMs(),
+				Node: uint32(n), Member: member, Address: l.GetAddress(), State: l.GetState(), Reason: l.GetReason(), SinceUnixMs: l.GetSinceUnixMs(),
 			})
 		}
 	}

@@ -50,16 +50,17 @@ func planPings(nodes []*pb.BlockNode, open func(protocol.NodeID) bool) []ping {
 // Sighting is a node's health as observed by the pings of this leadership. It is only used for reports and for deciding
 // what to try.
 type Sighting struct {
-	// Reachable: the node responds. One that was not asked yet counts as reachable.
-	Reachable bool
+	// Reachable: the node responds. One that was not asked yet counts as reachable, unless the log says that it is down.
+	// IsRecalled is then set until its first ping has ended.
+	Reachable, IsRecalled bool
 	// Since is when Reachable last changed. If it never did, Since is when the node was
 	// first asked, and zero before that.
 	Since time.Time
 	// Silence and Why are the reason that the node is unreachable, as a code and as a sentence (WhySilent).
 	Silence pb.Link_Reason
 	Why     string
-	// badLinks are its links to nodes that the leader reaches. They are never modified.
-	badLinks []*pb.Link
+	// BadLinks are its links to metaservers, and to nodes that the leader reaches. They are never modified.
+	BadLinks []*pb.Link
 	// Known means that the node has reported Used and Free, in bytes, and Full. Full means
 	// that none of its working disks takes new blocks.
 	Known      bool
@@ -149,7 +150,7 @@ func (s *Sighting) Describe(n *pb.BlockNode) {
 	if n.SilentSinceUnixMs = 0; !s.Reachable && !s.Since.IsZero() {
 		n.SilentSinceUnixMs = s.Since.UnixMilli()
 	}
-	n.Silence, n.WhySilent, n.BadLinks = s.Silence, s.Why, s.badLinks
+	n.Silence, n.WhySilent, n.BadLinks = s.Silence, s.Why, s.BadLinks
 	n.SharedDisks = uint32(s.SharedDisks)
 	n.Slow, n.WhySlow = s.avoided, s.whySlow
 	if s.Known {
@@ -179,6 +180,8 @@ func checkDisks(st *pb.BlockserverStatus) error {
 type sight struct {
 	mu   sync.Mutex
 	seen map[protocol.NodeID]*seen
+	// members has the id of the metaserver at each client address.
+	members map[string]string
 	// usage counts the copies that the nodes store, and busy is when they were last more than a trickle.
 	usage prober.Usage
 	busy  time.Time
@@ -239,9 +242,9 @@ func (s *sight) endPing(n protocol.NodeID, st *pb.BlockserverStatus, err error, 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	at := s.seen[n]
-	at.open = false
+	at.open, at.IsRecalled = false, false
 	before := at.Reachable
-	at.badLinks = nil
+	at.BadLinks = nil
 	if err == nil {
 		acks, wasKnown := at.Acks, at.Known
 		at.update(st)
@@ -250,7 +253,7 @@ func (s *sight) endPing(n protocol.NodeID, st *pb.BlockserverStatus, err error, 
 		}
 		at.samples.add(at.Disks, now)
 		at.intake.add(at.Disks, now)
-		at.badLinks = s.resolveLinks(st.GetBadLinks(), now)
+		at.BadLinks = s.resolveLinks(st.GetBadLinks(), now)
 	}
 	// After a stalled probe, the ping needs a new connection, and its handshake stalls too.
 	if at.link.Reason == pb.Link_STALLED && advice.IsStall(err) {
@@ -319,6 +322,7 @@ func (l *leading) pingRound(ctx context.Context, asking *sync.WaitGroup) error {
 	var generation uint32
 	err := l.readState(ctx, func(r state.Reader) error {
 		s, err := state.Status(r)
+		l.sight.noteMembers(s.GetMembers())
 		plan, firstLock, generation = planPings(s.GetNodes(), l.sight.isPingOpen), s.GetLocks().GetFirst(), s.GetVersion().GetGeneration()
 		return err
 	})

@@ -17,7 +17,8 @@ type network struct {
 	names map[string]string // the member at each address
 	cuts  map[[2]string]bool
 	conns map[*wire]bool
-	dials map[[2]string]int
+	// dials and raftWrites are counts, by from and to.
+	dials, raftWrites map[[2]string]int
 	// narrow has the ports and members to and from which large writes are lost.
 	narrow sync.Map
 	// entryGates has a channel by from and to: calls with or without entries wait until it is closed.
@@ -51,7 +52,7 @@ type wire struct {
 func newNetwork() *network {
 	return &network{
 		names: map[string]string{}, cuts: map[[2]string]bool{}, conns: map[*wire]bool{}, gates: map[[2]string]chan struct{}{},
-		dials: map[[2]string]int{},
+		dials: map[[2]string]int{}, raftWrites: map[[2]string]int{},
 	}
 }
 
@@ -109,12 +110,17 @@ func (w *wire) Write(p []byte) (int, error) {
 	_, toNarrow := w.net.narrow.Load(w.to)
 	isLost := len(p) > 1400 && (fromNarrow || toNarrow)
 	w.isStuck = w.isStuck || isLost
-	isStuck := w.isStuck
+	isStuck, isRaft := w.isStuck, w.role == link.RoleRaft
 	if w.role == link.RoleTerm && len(p) == 8 && w.net.losesTermRequests.Load() {
 		w.net.lostTermRequests.Add(1)
 		isStuck = true
 	}
 	w.mu.Unlock()
+	if isRaft {
+		w.net.mu.Lock()
+		w.net.raftWrites[[2]string{w.from, w.to}]++
+		w.net.mu.Unlock()
+	}
 	if isStuck {
 		return len(p), nil
 	}

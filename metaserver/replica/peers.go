@@ -35,6 +35,8 @@ const (
 	// quickly or anything has failed.
 	idleCheckEvery = 60
 	alertFor       = 2 * succession.CheckEvery
+	// returnedFor times Pace is how long gateways and blockservers may need to notice that a member is back, and to report it.
+	returnedFor = 30
 )
 
 // peers is the table of the other members.
@@ -49,6 +51,8 @@ type peers struct {
 	alerted time.Time
 	usage   prober.Usage
 	lastLog uint64
+	// began is when the table was made.
+	began time.Time
 	// yields is set while this member is cut off.
 	yields bool
 }
@@ -66,6 +70,8 @@ type peer struct {
 	callErr  error
 	// answered is Contact.Answered. failingSince is when the calls began to fail, by the monotonic clock.
 	answered, failingSince time.Time
+	// failedAt is when the last one failed.
+	failedAt time.Time
 
 	// isAsked is set while a request is open. The last began at askedAt.
 	isAsked bool
@@ -134,7 +140,7 @@ func (r *Replica) updateMembers(servers []raft.Server) {
 	t := &r.watcher.peers
 	var added time.Time // zero for the members that were there at the start
 	if t.of == nil {
-		t.of = map[string]*peer{}
+		t.of, t.began = map[string]*peer{}, time.Now()
 	} else {
 		added = r.cfg.Now()
 	}
@@ -203,6 +209,9 @@ func (r *Replica) askPeer(id string, p *peer) {
 	} else if p.callErr == nil {
 		p.failingSince = time.Now()
 	}
+	if err != nil {
+		p.failedAt = time.Now()
+	}
 	p.calls, p.calledAt, p.callErr = p.calls.Record(advice.ReasonOf(err)), began, err
 }
 
@@ -246,6 +255,23 @@ func (r *Replica) FailingContacts() map[string]Contact {
 		}
 	}
 	return failing
+}
+
+// Returned returns the ids of the members that may have been away a moment ago. After a start, that is all of them.
+func (r *Replica) Returned() (ids []string) {
+	t, limit := &r.watcher.peers, returnedFor*r.cfg.Pace
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	hasStarted := time.Since(t.began) < limit
+	if hasStarted {
+		ids = append(ids, r.id)
+	}
+	for id, p := range t.of {
+		if hasStarted || time.Since(p.failedAt) < limit {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 // BadLinks returns, by id, the links that this member and those that it hears find broken or slow.

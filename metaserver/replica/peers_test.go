@@ -314,6 +314,24 @@ func TestTheLeaderKnowsOfALinkBetweenItsFollowers(t *testing.T) {
 	}
 }
 
+func TestAnIdleLeaderRepeatsItselfSeldom(t *testing.T) {
+	tier.Need(t, tier.CI)
+	t.Parallel()
+	g := newGroupWithPorts(t, nil)
+	countCalls := func() int {
+		g.net.mu.Lock()
+		defer g.net.mu.Unlock()
+		return g.net.raftWrites[[2]string{"m0", "m1"}]
+	}
+	before, began := countCalls(), time.Now()
+	wait.Until(t, "some calls", func() bool { return countCalls() >= before+20 })
+	// The last write may still cause two. These members send no heartbeats, so two calls in each Pace stand in for them.
+	calls := countCalls() - before
+	if most := 4 + int(2*time.Since(began)/g.leader().cfg.Pace); calls > most {
+		t.Errorf("%d calls, want at most %d", calls, most)
+	}
+}
+
 func TestLinksAreCheckedSeldomWhileNothingHappens(t *testing.T) {
 	tier.Need(t, tier.CI)
 	t.Parallel()

@@ -60,6 +60,8 @@ type Facts struct {
 	FailedDisks map[uint32][]*pb.DiskStatus
 	// Gateways are the gateways that report to the leader, and those that it misses.
 	Gateways []Gateway
+	// Returned has the members that may have been away a moment ago, so that reports of links to them may be out of date.
+	Returned []string
 	// ReadOnly says why the store serves only reads, or is empty.
 	ReadOnly string
 	// AutoLayout says that the leader adds joining nodes to the layout by itself.
@@ -213,6 +215,7 @@ func List(f Facts) []*pb.Finding {
 	j.judgeWrites()
 	j.judgeNodes()
 	j.judgeTransfers()
+	j.judgeLinksToVoters()
 	j.judgeMissingGateways()
 	j.judgeCopies()
 	j.judgeStripes()

@@ -18,7 +18,7 @@ type Gateway struct {
 	ID string
 	// Missed is at least how long it has been silent without having been stopped. It is 0 if it reports.
 	Missed time.Duration
-	// BadLinks lead to nodes that the leader reaches.
+	// BadLinks lead to metaservers, and to nodes that the leader reaches.
 	BadLinks []*pb.Link
 }
 
@@ -85,12 +85,8 @@ func (j *judge) judgeTransfers() {
 	failsRepairs := len(broken) > 0
 	var cutOff []string
 	var ofCutOff []badLink
-	var hosts []string
-	for _, n := range j.nodes {
-		hosts = append(hosts, j.hostOf(n.GetNode()))
-	}
 	for _, g := range j.Gateways {
-		name, host := "gateway "+g.ID, gatewayrecord.Host(g.ID, hosts...)
+		name, host := "gateway "+g.ID, j.hostOfGateway(g)
 		slow = append(slow, j.resolve(name, host, g.BadLinks, pb.Link_SLOW)...)
 		own := j.resolve(name, host, g.BadLinks, pb.Link_BROKEN)
 		if len(own) > 0 && j.canStoreWithout(nil) && !j.canStoreWithout(own) {
@@ -111,6 +107,49 @@ func (j *judge) judgeTransfers() {
 	if len(slow) > 0 {
 		j.addLinks(advice.TransfersSlow, slow, "even small transfers take seconds %s")
 	}
+}
+
+func (j *judge) hostOfGateway(g Gateway) string {
+	var hosts []string
+	for _, n := range j.nodes {
+		hosts = append(hosts, j.hostOf(n.GetNode()))
+	}
+	return gatewayrecord.Host(g.ID, hosts...)
+}
+
+// judgeLinksToVoters reports the gateways and blockservers that cannot connect to a voter, which they will need when the
+// others fail. It leaves out a voter that the metaserver on their own machine misses too, because that is one fault.
+func (j *judge) judgeLinksToVoters() {
+	betweenMembers := j.listMemberLinks(pb.Link_BROKEN)
+	var broken []badLink
+	add := func(observer, host string, reported []*pb.Link) {
+		for _, l := range reported {
+			at := slices.IndexFunc(j.Status.GetMembers(), func(m *pb.MetaMember) bool { return m.GetVoter() && m.GetId() == l.GetMember() })
+			if at < 0 || l.GetState() != pb.Link_BROKEN {
+				continue
+			}
+			voter := j.Status.GetMembers()[at]
+			isExplained := slices.ContainsFunc(betweenMembers, func(b badLink) bool { return b.from == host && b.GetMember() == voter.GetId() })
+			if !isExplained && !voter.GetSilent() && !slices.Contains(j.Returned, voter.GetId()) {
+				broken = append(broken, badLink{l, observer, "metaserver " + shortID(voter.GetId()), host, hostOfMember(voter)})
+			}
+		}
+	}
+	for _, g := range j.Gateways {
+		add("gateway "+g.ID, j.hostOfGateway(g), g.BadLinks)
+	}
+	for _, n := range j.nodes {
+		add("blockserver "+numberOf(n.GetNode()), j.hostOf(n.GetNode()), n.GetNode().GetBadLinks())
+	}
+	if len(broken) == 0 {
+		return
+	}
+	var observers []string
+	for _, l := range broken {
+		observers = append(observers, l.observer)
+	}
+	j.addLinks(advice.MetaserverOutOfReach, broken,
+		"no connection to a metaserver passes %s, so "+listSome(slices.Compact(observers))+" cannot work without the other metaservers")
 }
 
 func (j *judge) canStoreWithout(broken []badLink) bool {

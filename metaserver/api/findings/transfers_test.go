@@ -33,6 +33,18 @@ func linksTo(reason pb.Link_Reason, nodes ...uint32) (links []*pb.Link) {
 	return links
 }
 
+// linksToVoters puts the members on the machines meta1 to meta3, and returns broken links to some of them.
+func linksToVoters(f *Facts, indexes ...int) (links []*pb.Link) {
+	for i, m := range f.Status.Members {
+		m.ClientAddress = fmt.Sprint("meta", i+1, ":7400")
+	}
+	for _, i := range indexes {
+		m := f.Status.Members[i]
+		links = append(links, &pb.Link{Member: m.Id, Address: m.ClientAddress, State: pb.Link_BROKEN, Reason: pb.Link_TIMEOUT})
+	}
+	return links
+}
+
 func TestLinksZonesAndGateways(t *testing.T) {
 	const gateway = "edge/10.0.0.7:7480"
 	for name, c := range map[string]struct {
@@ -95,6 +107,20 @@ func TestLinksZonesAndGateways(t *testing.T) {
 		"a gateway that can": {func(f *Facts) {
 			f.Gateways = []Gateway{{ID: gateway, BadLinks: linksTo(pb.Link_TIMEOUT, 1)}}
 		}, "blockserver-unreachable", "from 10.0.0.7 to h1", "cannot store"},
+		"a gateway that reaches one voter": {func(f *Facts) {
+			f.Gateways = []Gateway{{ID: gateway, BadLinks: linksToVoters(f, 1, 2)}}
+		}, "metaserver-out-of-reach", "between 10.0.0.7 and the machines meta2, meta3, so gateway " + gateway + " cannot", "blockserver"},
+		"blockservers that miss a voter": {func(f *Facts) {
+			f.Nodes[0].Node.BadLinks, f.Nodes[1].Node.BadLinks = linksToVoters(f, 2), linksToVoters(f, 2)
+		}, "metaserver-out-of-reach", "between meta3 and the machines h1, h2", "gateway"},
+		"links to a dead voter, and to one that has just returned": {func(f *Facts) {
+			f.Gateways = []Gateway{{ID: gateway, BadLinks: linksToVoters(f, 1, 2)}}
+			f.Status.Members[2].Silent, f.Returned = true, []string{"b"}
+		}, "metaserver-silent (no-spare-metaserver)", "does not respond", "gateway"},
+		"a machine that misses a voter": {func(f *Facts) {
+			f.Nodes[0].Node.BadLinks = linksToVoters(f, 2)
+			f.Status.Members[1].BadLinks, f.Status.Members[1].ClientAddress = f.Nodes[0].Node.BadLinks, "h1:7400"
+		}, "metaserver-unreachable", "from h1 to meta3", "blockserver"},
 		"the only gateway is dead": {func(f *Facts) {
 			f.Gateways = []Gateway{{ID: gateway, Missed: time.Hour}}
 		}, "gateway-silent", "no other gateway reports", "blockserver"},

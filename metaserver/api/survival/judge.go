@@ -21,11 +21,13 @@ type verdict struct {
 	// hasLeader is set if enough Raft voters remain to elect a leader, and hasQuorum if enough nodes remain for the
 	// write quorum.
 	hasLeader, hasQuorum bool
+	// hasGateways is set if each gateway that remains still reaches a metaserver.
+	hasGateways bool
 }
 
 func (v verdict) toWire(name string) *pb.LossOutcome {
 	data := min(v.metadata, v.blocks)
-	return &pb.LossOutcome{Name: name, Data: data, KeepsRunning: data != lost && v.hasLeader && v.hasQuorum}
+	return &pb.LossOutcome{Name: name, Data: data, KeepsRunning: data != lost && v.hasLeader && v.hasQuorum && v.hasGateways}
 }
 
 // holders are the nodes with good copies of some blocks, as indexes into Cluster.Nodes.
@@ -102,7 +104,7 @@ func (j *judge) judgeAll(losses []loss) (verdicts []verdict) {
 }
 
 func (j *judge) judgeLoss(l loss) verdict {
-	v := verdict{loss: l, blocks: j.judgeBlocks(l), hasQuorum: j.hasQuorum(l)}
+	v := verdict{loss: l, blocks: j.judgeBlocks(l), hasQuorum: j.hasQuorum(l), hasGateways: !j.cutsOffGateway(l)}
 	v.metadata, v.hasLeader = j.judgeMetadata(l), j.canElect(l)
 	return v
 }
@@ -197,9 +199,7 @@ func (j *judge) judgeBlocks(l loss) pb.LossOutcome_Data {
 // and has one now.
 func (j *judge) hasQuorum(l loss) bool {
 	losesQuorum := func(g Gateway) bool {
-		isOnItsMachine := func(i int) bool { return j.Nodes[i].Host == g.Host || j.Nodes[i].machine() == g.Host }
-		isGone := l.disk == 0 && slices.ContainsFunc(l.nodes, isOnItsMachine)
-		return !isGone && j.reachesQuorum(loss{}, g.Misses) && !j.reachesQuorum(l, g.Misses)
+		return !j.takesGateway(l, g.Host) && j.reachesQuorum(loss{}, g.Misses) && !j.reachesQuorum(l, g.Misses)
 	}
 	return j.reachesQuorum(l, nil) && !slices.ContainsFunc(j.Gateways, losesQuorum)
 }
@@ -209,7 +209,7 @@ func (j *judge) reachesQuorum(l loss, missed []uint32) bool {
 	for i, n := range j.Nodes {
 		hasAnotherDisk := l.disk != 0 && slices.ContainsFunc(n.Disks, func(d uint64) bool { return d != 0 && d != l.disk })
 		isLost := slices.Contains(l.nodes, i) && !hasAnotherDisk
-		if n.Down || isLost || slices.Contains(missed, n.ID) {
+		if n.Down || isLost || slices.Contains(missed, n.ID) || j.cutsOffNode(l, n.ID) {
 			continue
 		}
 		if zones = append(zones, n.Zone); len(zones) >= j.Quorum && (!j.QuorumSpansZones || hasTwo(zones)) {

@@ -24,9 +24,13 @@ func WhyNotStop(c Cluster, id uint32) string {
 	case !v.hasLeader && len(l.metaservers) > 0:
 		return without + " the metaservers have no quorum" + c.nameSilentVoters()
 	case !v.hasQuorum && j.hasQuorum(loss{}):
-		return fmt.Sprintf("%s too few blockservers are left for the write quorum of %d", without, c.Quorum) + c.nameSilentNodes()
+		return fmt.Sprintf("%s too few blockservers are left for the write quorum of %d", without, c.Quorum) + c.nameSilentNodes() + c.nameDependents(l)
+	case !v.hasGateways:
+		return without + " a gateway reaches no metaserver" + c.nameDependents(l)
 	case v.blocks == lost && len(l.nodes) > 1: // the log counts the blocks that need a single node
 		return without + " some blocks cannot be read" + c.nameSilentNodes()
+	case c.UnheardGateway != "" && len(l.metaservers) > 0:
+		return without + " a gateway may reach no metaserver; the gateway " + c.UnheardGateway + " has not reported its links to the new leader yet"
 	}
 	return ""
 }

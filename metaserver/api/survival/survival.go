@@ -34,6 +34,10 @@ type Cluster struct {
 	Nodes []Node
 	// Gateways has the gateways that cannot reach some nodes.
 	Gateways []Gateway
+	// Dependents has the gateways and nodes that cannot reach some metaservers.
+	Dependents []Dependent
+	// UnheardGateway is the id of a gateway that should be running, but has had no time to report to a new leader, or empty.
+	UnheardGateway string
 	// Quorum is how many copies a write waits for. With QuorumSpansZones, they are not all in one zone.
 	Quorum           int
 	QuorumSpansZones bool
@@ -105,7 +109,7 @@ func Usually(c Cluster) *pb.Survival {
 		return nil
 	}
 	c.Metaservers, c.Nodes, c.Stored, c.FewestCopies = slices.Clone(c.Metaservers), slices.Clone(c.Nodes), nil, 0
-	c.Striped, c.BrokenLinks, c.Gateways = nil, nil, nil
+	c.Striped, c.BrokenLinks, c.Gateways, c.Dependents, c.UnheardGateway = nil, nil, nil, nil, ""
 	for i := range c.Metaservers {
 		c.Metaservers[i].Down = false
 	}

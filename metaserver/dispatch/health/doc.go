@@ -7,7 +7,7 @@
 //
 // This package serves Ashlar's own servers. It is not part of the SDK.
 //
-// [Decide] makes the decision from the nodes' rows, from how long each node has been unreachable by this leader's own
+// [Decide] makes the decision from the nodes' rows, from how long each node has been unreachable by this leader's
 // timers, and from the settings. [Loop] reads the state, calls Decide and proposes the result. Each proposal carries
 // the state and incarnation that it was decided on, and apply checks them. So a late proposal, or one of a second
 // leader, does not undo a newer change.
@@ -17,8 +17,8 @@
 //
 // Invariants:
 //
-//   - Clocks only decide when a change is proposed. Downtime is measured by a local timer that restarts with each
-//     leader term, never by comparing clocks, and no log entry depends on the measured duration.
+//   - Clocks only decide when a change is proposed. Downtime is measured by a local timer. For a node that is down, a
+//     new leader starts it from the time in the log, so a wrong clock can hasten or delay a repair, and nothing else.
 //   - A node's blocks are re-replicated on other nodes only while at least as many other nodes
 //     are up and respond as a block has copies, or if its successor responds. So a leader that
 //     is cut off from most nodes moves nothing.

@@ -44,7 +44,7 @@ func (f *flaps) observe(now time.Time, v View) {
 		switch {
 		case seen.Silent > 0:
 			if a == nil {
-				a = &absence{}
+				a = &absence{excess: max(0, seen.Silent-passed)} // The silence may have begun under another leader.
 				f.of[id] = a
 			}
 			a.excess, a.steady = a.excess+min(passed, seen.Silent), 0
