@@ -4,12 +4,14 @@ package server
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 )
 
@@ -125,6 +127,56 @@ func TestMachinesOfAZoneGetDifferentNames(t *testing.T) {
 	all[3].Stop()
 	all[3].Start(line(all[3], "office")...)
 	awaitZones(all[0], "office", "home", "home/"+second, "office/barn")
+}
+
+// Release 0.8 gives one name to both machines of a zone. The upgrade changes neither the voters nor the layout.
+func TestASharedZoneOutlastsAnUpgrade(t *testing.T) {
+	all := newMachines(t, "a", "b", "c", "d")
+	t.Parallel()
+	released, a := cluster.BuildReleased(t, t.Context(), cluster.EighthRelease), all[0]
+	start := func(i int, more ...string) Started {
+		return all[i].Start(append(more, "disk", "--listen", all[i].Address, "--zone", []string{"home", "office", "shed", "home"}[i])...)
+	}
+	for _, m := range all {
+		m.SetBinary(released)
+	}
+	first := start(0)
+	start(1, a.JoinWords()...)
+	start(2, a.JoinWords()...)
+	awaitRoles(a, "home office shed")
+	start(3, a.JoinWords()...)
+	awaitZones(a, "home", "home", "office", "shed")
+	c := a.S3(first, first.Key())
+	load := NewLoad(t, c)
+	load.Write(c, 8)
+	describe := func() string {
+		var members []struct{ ID, Role string }
+		must(t, json.Unmarshal([]byte(a.AwaitSuccess("member", "list", "-o", "json")), &members))
+		var voters []string
+		for _, member := range members {
+			if member.Role == "leader" || member.Role == "voter" {
+				voters = append(voters, member.ID)
+			}
+		}
+		var layouts []json.RawMessage
+		must(t, json.Unmarshal([]byte(a.AwaitSuccess("layout", "history", "-o", "json")), &layouts))
+		return fmt.Sprintf("the voters %s and %d layouts", inOrder(voters...), len(layouts))
+	}
+	before := describe()
+
+	for i, m := range all {
+		m.Stop()
+		m.SetBinary(ashlar)
+		start(i)
+	}
+	awaitRoles(a, "home office shed")
+	a.AwaitSuccess("cluster", "upgrade", "finalize")
+	awaitZones(a, "home", "home/"+all[3].Address, "office", "shed")
+	awaitRoles(a, "home office shed")
+	if after := describe(); after != before {
+		t.Errorf("%s have become %s", before, after)
+	}
+	load.Verify(c)
 }
 
 func writeSecret(m *Machine) string {

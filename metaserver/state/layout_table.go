@@ -3,9 +3,8 @@ package state
 import (
 	"encoding/binary"
 	"slices"
+	"strings"
 
-	"github.com/ashlar/ashlar/internal/cluster/topology"
-	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/metaserver/state/placement"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -85,13 +84,14 @@ func placementInput(c *record.Cluster, l *record.Layout, sites []site, previousR
 // hostForPlacement returns the host of a node, or "" while the feature level ignores machines. A failed disk keeps its
 // old address when its machine gets another, so all nodes of a machine take the host of the first.
 func hostForPlacement(c *record.Cluster, sites []site, s *site) string {
-	if c.Settings.GetFeatureLevel() < topology.NamesLevel {
+	if c.Settings.GetFeatureLevel() < 9 {
 		return ""
 	}
 	if s.machine != "" {
 		s = &sites[slices.IndexFunc(sites, func(other site) bool { return other.machine == s.machine && other.isPlaceable() })]
 	}
-	return hostport.Host(s.address)
+	port := strings.LastIndexByte(s.address, ':')
+	return s.address[:max(port, 0)]
 }
 
 // clusterTable and newLayoutRow convert the cluster's table between the form of a layout's

@@ -104,6 +104,7 @@ func (m *Machine) followName(status *pb.ClusterStatus) (isRenamed bool, err erro
 		responds := n.GetReachable() && n.GetAnswered()
 		return !responds && !isOwn(n)
 	})
+	lacksName := func(n *pb.BlockNode) bool { return isOwn(n) && n.GetReachable() && n.GetMachine() == "" }
 	name := r.Name
 	switch {
 	case r.WantsZoneAsName:
@@ -112,10 +113,14 @@ func (m *Machine) followName(status *pb.ClusterStatus) (isRenamed bool, err erro
 		}
 	case len(namesakes) > 0 && !isOwn(namesakes[0]):
 		name = m.findFreeName(status)
-	case r.Name != r.Zone() && status.GetFeatureLevel() >= topology.NamesLevel:
-		if slices.ContainsFunc(status.GetNodes(), func(n *pb.BlockNode) bool { return isOwn(n) && n.GetReachable() && n.GetMachine() == "" }) {
-			m.registersAgain.Store(true)
-		}
+	case r.Name == r.Zone():
+	case status.GetFeatureLevel() < topology.NamesLevel:
+		m.warnOfSharedZone.Do(func() {
+			m.log.Warn("until the upgrade is finalized, commands and findings take the disks of this zone for those of one machine; "+
+				"`ashlar cluster upgrade finalize` ends that", "zone", r.Zone())
+		})
+	case slices.ContainsFunc(status.GetNodes(), lacksName):
+		m.registersAgain.Store(true)
 	}
 	err = m.disks.Update(func(r *disks.Record) {
 		r.SetNames(name, r.Zone())
