@@ -32,7 +32,7 @@ func startLayer(t *testing.T, id string, tweak func(*Config)) *Layer {
 	}
 	cfg := Config{
 		Listener: ln, Advertise: ln.Addr().String(), ID: id, Cluster: func() protocol.ID { return ours },
-		Removed: func(string) bool { return false }, Term: func() TermAnswer { return TermAnswer{7, 8, 9} },
+		Removed: func(string) bool { return false }, Term: func() TermAnswer { return TermAnswer{Term: 7, LastLog: 8, Applied: 9} },
 		Mark:             func() (Mark, error) { return mark, nil },
 		HandshakeTimeout: 10 * time.Second, Silence: 10 * time.Second, MaxConnections: 4, MaxCall: 1000, MaxInstall: 5000,
 		Logger: slog.New(slog.DiscardHandler),
@@ -145,7 +145,7 @@ func TestTermRoleAnswers(t *testing.T) {
 	}
 	defer c.Close()
 	for range 3 {
-		if got, err := c.Ask(10 * time.Second); err != nil || got != (TermAnswer{7, 8, 9}) {
+		if got, err := c.Ask(10 * time.Second); err != nil || got != (TermAnswer{Term: 7, LastLog: 8, Applied: 9}) {
 			t.Fatalf("%+v, %v", got, err)
 		}
 	}
