@@ -9,6 +9,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/ashlar/ashlar/internal/network/connpair"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
@@ -157,6 +159,8 @@ type Config struct {
 	// Beside, if it is set, is called when the server has started, and runs as long as the
 	// server. It must return soon after ctx is done.
 	Beside func(ctx context.Context, s *Server)
+	// OtherMetrics, if it is set, has metrics to serve with those of the server. Their names must differ from its own.
+	OtherMetrics prometheus.Gatherer
 	// SharedDisk, if it is set, describes the disk that this server shares with a node. It must not block.
 	SharedDisk func() *pb.SharedDisk
 	// Pairs lets clients in this process reach the client port without a socket. Only `ashlar server` sets it.

@@ -29,17 +29,21 @@ func (s *Server) learnRevoked(ctx context.Context) {
 	}
 }
 
-// noteUsesEvery is the interval at which the last use of keys is written to the log.
-const noteUsesEvery = time.Minute
+// maintainKeysEvery is the pause between two passes of maintainKeys.
+const maintainKeysEvery = time.Minute
 
-// noteKeyUses writes the last use of keys to the log while this server leads, until ctx ends.
-func (s *Server) noteKeyUses(ctx context.Context) {
-	for sleep.For(ctx, noteUsesEvery) {
+// maintainKeys writes the last use of keys to the log, and removes the keys of gateways that are gone. It does so while
+// this server leads, until ctx ends.
+func (s *Server) maintainKeys(ctx context.Context) {
+	for sleep.For(ctx, maintainKeysEvery) {
 		if !s.IsLeader() {
 			continue
 		}
 		if err := s.api.NoteKeyUses(ctx); err != nil && ctx.Err() == nil {
 			s.cfg.Logger.Info("the last use of some keys was not noted", "error", err)
+		}
+		if err := s.api.RemoveKeysOfGoneGateways(ctx); err != nil && ctx.Err() == nil {
+			s.cfg.Logger.Info("the keys of gateways that are gone were not removed; will try again", "error", err)
 		}
 	}
 }

@@ -243,7 +243,7 @@ func (s *Server) startBackground() {
 		s.background.Go(func() { s.noteDuplicates(ctx) })
 		s.background.Go(func() { s.watchClientPort(ctx) })
 		s.background.Go(func() { s.rememberNames(ctx) })
-		s.background.Go(func() { s.noteKeyUses(ctx) })
+		s.background.Go(func() { s.maintainKeys(ctx) })
 		s.background.Go(func() { s.api.RecordFindings(ctx) })
 		s.background.Go(func() { s.peerFlags.Run(ctx) })
 		if s.cfg.Replica.Witness != nil {

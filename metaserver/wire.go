@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/valyala/fasthttp"
 
@@ -58,7 +60,7 @@ func (s *Server) wire() {
 	})
 	ports := admin.Config{
 		Replica: s.replica, Group: s.group, Self: s.ID(), Address: s.ports.admin.advertise, Cluster: s.Cluster, Ready: s.whyNotReady,
-		Gatherer: s.registry, TLS: s.cfg.trust != nil, Refused: &s.refused.admin, Logger: s.cfg.Logger, Now: s.cfg.now,
+		TLS: s.cfg.trust != nil, Refused: &s.refused.admin, Logger: s.cfg.Logger, Now: s.cfg.now,
 		MakeAuthority: s.makeAuthority, TakeAuthority: s.takeAuthority, HasAuthority: s.cfg.hasAuthority,
 		Backup: s.Backup, CheckRecoveryKey: s.secrets.CheckRecoveryKey, BeginJoin: s.beginJoin, Joined: s.wakeVoters, GuardGeneration: s.guardGeneration,
 		RefuseNewerBackup: s.refuseNewerBackup,
@@ -69,6 +71,7 @@ func (s *Server) wire() {
 	if s.authority != nil {
 		s.authority.Attach(credentials.Server{
 			ID: s.ID(), Address: s.ClientAddr(), Replica: s.replica, Propose: s.proposeCommand, SendAuthority: s.admin.TakeAuthority,
+			CreateGatewayKey: func(ctx context.Context, id, name string) error { return s.api.CreateGatewayKey(ctx, id, name) },
 		})
 		ports.Authority, own = func() admin.Authority { return s.authority.Authority() }, s.authority
 		ports.IssueLike, ports.Revive = s.authority.IssueLike, s.authority.Revive
@@ -98,6 +101,7 @@ func (s *Server) wire() {
 			return seen.Known
 		},
 	})
+	ports.Gatherer = prometheus.Gatherers{s.registry, metrics.Others{Process: s.cfg.OtherMetrics, Gateways: s.api.ScrapeGateways}}
 	ports.FindKey, ports.CreateGatewayKey = s.api.FindKey, s.api.CreateGatewayKey
 	s.adminHTTP = &http.Server{
 		Handler:           admin.New(ports),

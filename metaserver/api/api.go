@@ -209,7 +209,7 @@ type API struct {
 	// registeredAt is when a blockserver has last registered through this server.
 	registeredAt  atomic.Pointer[time.Time]
 	gateways      gatewayList
-	gatewayWatch  gatewayWatch
+	gatewayKeys   gatewayKeys
 	refusedParity refusedParity
 	load          load.Collector
 	garbage       garbageWait

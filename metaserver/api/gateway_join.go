@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -16,14 +17,17 @@ import (
 // This file has the rights of a gateway that has joined with a token (docs/internals/authority.md).
 
 // CreateGatewayKey makes an access key that has only the grant gateway, unless it exists. Nobody learns its secret:
-// the gateway's certificate names it. The caller has checked the join token.
+// the gateway's certificate names it. The caller has checked the join token, or the certificate of a gateway that returns.
 func (a *API) CreateGatewayKey(ctx context.Context, id, name string) error {
 	exists, err := read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, id, hasGatewayKey)
-	if err != nil || exists {
+	if err != nil {
 		return err
 	}
-	_, err = a.keys.Create(ctx, &pb.KeyCreateRequest{Id: id, Name: name, Grants: []*pb.Grant{{Verbs: uint32(access.Gateway)}}})
-	return err
+	a.gatewayKeys.track(time.Now(), id)
+	if exists {
+		return nil
+	}
+	return a.keys.CreateOfGateway(ctx, id, name)
 }
 
 // hasGatewayKey reports whether the key exists. It refuses an id that was revoked, or whose key has other rights.
@@ -31,7 +35,7 @@ func hasGatewayKey(r state.Reader, id string) (bool, error) {
 	key, err := state.FindKey(r, id)
 	switch {
 	case protocol.KindOf(err) == protocol.NotFound:
-		return false, state.CheckNotRevoked(r, id)
+		return false, state.CheckGatewayKeyNotRevoked(r, id)
 	case err != nil:
 		return false, err
 	case !slices.Equal(state.GrantsFromPB(key.Grants), access.Grants{{Verbs: access.Gateway}}):

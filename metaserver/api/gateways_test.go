@@ -14,7 +14,8 @@ func TestOnlyOperatorsNameThePublicURL(t *testing.T) {
 	var gateways gatewayList
 	now := time.Now()
 	report := func(sender access.Principal, id string) {
-		if err := gateways.add(&sender, &pb.Gateway{Id: id, S3Url: "https://" + id, ConsoleListenerUrl: "https://" + id, HasPublicUrl: true, AllowsPublic: true}, now); err != nil {
+		g := &pb.Gateway{Id: id, S3Url: "https://" + id, ConsoleListenerUrl: "https://" + id, HasPublicUrl: true, AllowsPublic: true}
+		if _, err := gateways.add(&sender, &pb.GatewaysRequest{Report: g}, nil, Group{}, now); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -22,7 +23,7 @@ func TestOnlyOperatorsNameThePublicURL(t *testing.T) {
 		report(access.Principal{Key: "gateway"}, strconv.Itoa(i))
 	}
 	report(access.Principal{Owner: protocol.DefaultOwner, Grants: grantsOfOperator}, "server")
-	for i, g := range gateways.list(now) {
+	for i, g := range gateways.listEndpoints(now) {
 		if isFirst := i == 0; g.GetHasPublicUrl() != isFirst || (g.GetS3Url()+g.GetConsoleListenerUrl() != "") != isFirst || !g.GetAllowsPublic() {
 			t.Fatalf("gateway %d is %v", i, g)
 		}
@@ -30,20 +31,47 @@ func TestOnlyOperatorsNameThePublicURL(t *testing.T) {
 }
 
 func TestGatewayReportsAreBoundedAndExpire(t *testing.T) {
-	var reports gatewayReports
+	var gateways gatewayList
 	now := time.Now()
+	report := func(key string, g *pb.Gateway, at time.Time) error {
+		_, err := gateways.add(&access.Principal{Key: key}, &pb.GatewaysRequest{Report: g}, nil, Group{}, at)
+		return err
+	}
 	for i := range maxGateways {
-		if err := reports.add("key", &pb.Gateway{Id: strconv.Itoa(i)}, now); err != nil {
+		if err := report("key", &pb.Gateway{Id: strconv.Itoa(i)}, now); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := reports.add("other key", &pb.Gateway{Id: "0"}, now); protocol.KindOf(err) != protocol.TooLarge {
+	if err := report("other key", &pb.Gateway{Id: "0"}, now); protocol.KindOf(err) != protocol.TooLarge {
 		t.Errorf("one too many: %v", err)
 	}
-	if err := reports.add("key", &pb.Gateway{Id: "0", S3Url: "new"}, now.Add(gatewayMemory)); err != nil {
+	if err := report("key", &pb.Gateway{Id: "0", WebsiteUrl: "new"}, now.Add(gatewayMemory)); err != nil {
 		t.Fatal(err)
 	}
-	if left := reports.list(now.Add(gatewayMemory + time.Second)); len(left) != 1 || left[0].GetS3Url() != "new" || left[0].GetId() != "" {
+	if left := gateways.listEndpoints(now.Add(gatewayMemory + time.Second)); len(left) != 1 || left[0].GetWebsiteUrl() != "new" || left[0].GetId() != "" {
 		t.Errorf("later, the gateways are %v", left)
+	}
+}
+
+func TestGatewaysSendMetricsOnlyWhileTheyAreScraped(t *testing.T) {
+	var gateways gatewayList
+	now := time.Now()
+	isWanted := func() bool {
+		q := &pb.GatewaysRequest{Report: &pb.Gateway{Id: "a/x:1"}, IsSeparate: true, Metrics: []byte("series")}
+		answer, err := gateways.add(&access.Principal{}, q, nil, Group{}, now)
+		return err == nil && answer.WantsMetrics
+	}
+	if isWanted() {
+		t.Error("the metrics are wanted before a scrape")
+	}
+	if got := gateways.scrape(now); string(got["a/x:1"]) != "series" || !isWanted() {
+		t.Errorf("a scrape gets %q, or asks for no more", got)
+	}
+	now = now.Add(scrapeMemory)
+	if isWanted() {
+		t.Error("the metrics are wanted long after a scrape")
+	}
+	if got := gateways.scrape(now.Add(missedAfter)); len(got) > 0 {
+		t.Errorf("a silent gateway has the metrics %q", got)
 	}
 }

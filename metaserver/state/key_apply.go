@@ -150,7 +150,14 @@ func (a *applier) putKey(q *record.PutKey) *record.Result {
 			return a.refuseWith(err)
 		}
 	}
-	row := &record.Key{Name: q.Name, Grants: q.Grants, Owner: q.Owner, Policy: q.Policy, Sealed: q.Sealed, UserId: q.UserId, SelfMade: q.SelfMade}
+	if q.OfGateway {
+		if err := CheckGatewayKeyNotRevoked(a, q.Id); err != nil {
+			return a.refuseWith(err)
+		}
+	}
+	row := &record.Key{
+		Name: q.Name, Grants: q.Grants, Owner: q.Owner, Policy: q.Policy, Sealed: q.Sealed, UserId: q.UserId, SelfMade: q.SelfMade, OfGateway: q.OfGateway,
+	}
 	if row.SelfMade {
 		a.removeExpiredKeys(row)
 	}
@@ -202,6 +209,7 @@ func (a *applier) rotateKey(q *record.RotateKey) *record.Result {
 	if q.IfVersion != nil && VersionFromPB(q.IfVersion) != VersionFromPB(row.Version) {
 		return a.refuse(protocol.Changed, "the key %s was rotated in the meantime; try again", q.Id)
 	}
+	row.OfGateway = false
 	row.OldSealed, row.OldDueUnixMs, row.OldDueElapsedMs = nil, 0, 0
 	if q.KeepOldMs > 0 {
 		row.OldSealed = row.Sealed
@@ -219,9 +227,12 @@ func (a *applier) rotateKey(q *record.RotateKey) *record.Result {
 
 // removeKey revokes a key, and the join tokens that were created with it.
 func (a *applier) removeKey(q *record.RemoveKey) *record.Result {
+	if q.MayReturn {
+		return a.removeKeyOfGateway(q.Id)
+	}
 	key, row := keyClientKey(q.Id), &record.Key{}
 	if !a.load(key, row) {
-		return a.refuseMissingKey(q.Id)
+		return a.revokeMissingKey(q.Id)
 	}
 	a.deleteKeyRow(q.Id, false)
 	a.indexUserKey(q.Id, row, -1)

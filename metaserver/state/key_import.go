@@ -88,6 +88,7 @@ func (a *applier) changeKey(q *record.ImportKey, row *record.Key) *record.Result
 	} else {
 		row.RightsKeptSince = nil
 	}
+	row.OfGateway = false
 	row.InactiveByOwner = false // only operators import
 	if narrowed || len(q.Sealed) > 0 {
 		a.removeJoinTokens(func(t *record.JoinToken) bool { return t.MadeWith == q.Id })

@@ -98,7 +98,10 @@ func (a *applier) trimTombstones() {
 }
 
 func isValidTombstone(c *record.Cluster, value []byte) bool {
-	return len(value) == 0 || len(value) == tombstoneSize && binary.BigEndian.Uint64(value) <= c.LastTombstone
+	if len(value) == tombstoneSize {
+		return binary.BigEndian.Uint64(value) <= c.LastTombstone
+	}
+	return len(value) == 0 || string(value) == tombstoneOfGateway
 }
 
 // CheckNeverRevoked is CheckNotRevoked for importing an access key. The key may be one that Ashlar generated, and that

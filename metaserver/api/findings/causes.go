@@ -14,6 +14,7 @@ import (
 func (j *judge) linkSymptoms() {
 	j.link(j.find(advice.OnlyReads, advice.NoLeader), advice.MetaserverSilent, advice.NoSpareMetaserver, advice.BlocksAtRisk)
 	j.link(j.find(advice.MetadataFull), advice.MetaserverFull)
+	j.link(j.find(advice.BackupOld, advice.BackupMissing), advice.BackupHoldsGarbage)
 	if j.leads {
 		j.judgeSilentPlaces()
 	}

@@ -526,12 +526,12 @@ func (j *judge) noteRefusedJoins() {
 	}
 }
 
-// classes has the name of each class by number, and what it does. Lifecycle rules are left out.
+// classes has the name of each class by number, and what it does.
 var classes = []struct{ name, work string }{
 	1: {"redundancy", "re-replication"}, 2: {"move", "rebalancing"},
 	3: {"delete", "garbage collection"}, 4: {"condemn", "garbage collection"}, 5: {"reap", "garbage collection"},
 	6: {"scrub", "scrubbing"}, 7: {"names", "deletes by the trash, by lifecycle rules and by older jobs"},
-	9: {"code", "erasure coding"}, 10: {"rebuild", "the repair of erasure-coded data"},
+	8: {"lifecycle", "lifecycle rules"}, 9: {"code", "erasure coding"}, 10: {"rebuild", "the repair of erasure-coded data"},
 	11: {"recode", "erasure coding"}, 12: {"seal", "erasure coding"}, 13: {"convert", "the conversion of buckets"},
 }
 
@@ -551,6 +551,8 @@ func (j *judge) notePauses() {
 		next = steps{advice.Read("the restored metadata may lack locked versions. If no newer backup exists, turn on break-glass mode with `ashlar cluster last-resort`, then run `ashlar gc resume`").See("docs/recover/restore.md")}
 	case j.Status.GetPausedClasses()&(1<<state.ClassDelete) != 0:
 		next = steps{advice.Run("resume it, unless you have restored the metadata and objects are still missing", "gc", "resume")}
+	case j.Status.GetPausedClasses() == 1<<state.PausedLifecycle:
+		next = steps{advice.Run("resume them, once you have checked the rules", "lifecycle", "resume")}
 	}
 	j.add(advice.Paused, "", next, "background work is paused: %s", strings.Join(works, "; "))
 }

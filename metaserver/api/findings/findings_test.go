@@ -307,6 +307,7 @@ func TestList(t *testing.T) {
 			f.ImportCursors = []*pb.ImportCursor{{Bucket: "docs", Value: []byte(`{"ended":true,"warnings":1,"example":"no events"}`)}}
 		}, note, "no events", "--forget"},
 		{"inventory", func(f *Facts) { f.Nodes[0].Node.Suspect = true }, note, "block inventory", ""},
+		{"paused", func(f *Facts) { f.Status.PausedClasses = 1 << 8 }, note, "paused: lifecycle rules", "ashlar lifecycle resume"},
 		{"paused", func(f *Facts) { f.Status.PausedClasses = 1 << 3 }, note, "paused: garbage collection", "ashlar gc resume"},
 		{"paused", func(f *Facts) { f.Status.PausedClasses, f.Status.Locks = 1<<3, &pb.LockStatus{Restored: true} }, note, "paused: garbage collection", "ashlar cluster last-resort"},
 		{"last-resort", func(f *Facts) {

@@ -44,11 +44,15 @@ func (j *judge) judgeMissingGateways() {
 		what = "the S3 gateways " + listSome(ids) + " were not stopped, but have"
 	}
 	what += " not reported to the leader for " + text.Age(shortest)
-	if len(ids) == len(j.Gateways) {
+	isOutage := len(ids) == len(j.Gateways)
+	if isOutage {
 		what += "; no other gateway reports"
 	}
 	forget := advice.Run("if a gateway is gone for good, forget it", append([]string{"s3", "forget"}, ids[:len(start)]...)...)
-	j.add(advice.GatewaySilent, "", either(start, steps{forget}), "%s", what)
+	f := j.add(advice.GatewaySilent, "", either(start, steps{forget}), "%s", what)
+	if isOutage {
+		f.Severity = pb.Finding_CRITICAL
+	}
 }
 
 // badLink is a row of the table of links.

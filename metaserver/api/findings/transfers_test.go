@@ -146,3 +146,14 @@ func TestLinksZonesAndGateways(t *testing.T) {
 		t.Logf("%s: %s; %s", name, found[0].What, found[0].Next)
 	}
 }
+
+func TestTheLossOfTheLastGatewayIsCritical(t *testing.T) {
+	f := threeRacks()
+	for _, want := range []pb.Finding_Severity{pb.Finding_CRITICAL, pb.Finding_WARNING} {
+		f.Gateways = append(f.Gateways, Gateway{ID: "edge/10.0.0.7:7480"})
+		f.Gateways[0].Missed = time.Hour
+		if got := List(f)[0]; got.Severity != want {
+			t.Errorf("one of %d gateways is missed: %v", len(f.Gateways), got)
+		}
+	}
+}

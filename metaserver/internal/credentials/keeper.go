@@ -54,6 +54,8 @@ type Server struct {
 	Propose func(ctx context.Context, cmd *record.Command) error
 	// SendAuthority sends the text of a CA to Keeper.Take of the metaserver at an admin address.
 	SendAuthority func(ctx context.Context, addr, text string) error
+	// CreateGatewayKey makes the access key of a gateway that returns (api.CreateGatewayKey).
+	CreateGatewayKey func(ctx context.Context, id, name string) error
 }
 
 // Keeper has the CA of this server's cluster. After Attach, it is safe for concurrent use.

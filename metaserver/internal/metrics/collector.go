@@ -111,7 +111,8 @@ func (c Collector) collectState(out chan<- prometheus.Metric) {
 var (
 	expiryDesc = prometheus.NewDesc("ashlar_meta_certificate_expiry_timestamp_seconds",
 		"When a certificate expires, in Unix seconds: that of the server, or of its CA.", []string{"certificate"}, nil)
-	findingsDesc = prometheus.NewDesc("ashlar_meta_findings", "Findings of the leader, by severity and code.", []string{"severity", "code"}, nil)
+	findingsDesc = prometheus.NewDesc("ashlar_meta_findings",
+		"Findings of the leader, by severity and code. A symptom has the code of its cause too.", []string{"severity", "code", "cause"}, nil)
 )
 
 var unauthorizedDesc = prometheus.NewDesc("ashlar_meta_unauthorized_total",
@@ -189,9 +190,10 @@ func (c Collector) collectFindings(out chan<- prometheus.Metric) {
 	gauge{
 		"ashlar_meta_warning_findings", "Warnings that `ashlar doctor` shows. Only the leader counts them; other metaservers report 0.", float64(warnings),
 	}.send(out)
-	counts := map[[2]string]float64{}
+	counts := map[[3]string]float64{}
 	for _, f := range all {
-		counts[[2]string{strings.ToLower(f.GetSeverity().String()), f.GetCode()}]++
+		cause, _, _ := strings.Cut(f.GetCause(), " ")
+		counts[[3]string{strings.ToLower(f.GetSeverity().String()), f.GetCode(), cause}]++
 	}
 	for labels, n := range counts {
 		out <- prometheus.MustNewConstMetric(findingsDesc, prometheus.GaugeValue, n, labels[:]...)

@@ -26,9 +26,14 @@ func (s *runningServer) diagnose(ctx context.Context) (found []*pb.Finding, fact
 	} else {
 		facts.Machine = s.record.InspectStarting(ctx, &s.folders)
 	}
-	facts.Undelivered = s.cfg.Notifier.Failures()
-	facts.Move = s.describeMove()
+	s.completeFacts(&facts.Machine)
 	return facts.ListFindings(found), facts
+}
+
+// completeFacts adds what the machine's monitor does not know.
+func (s *runningServer) completeFacts(m *diagnosis.Machine) {
+	m.Undelivered = s.cfg.Notifier.Failures()
+	m.Move = s.describeMove()
 }
 
 // Failure is the error of a server that has a store, and has ended by itself.

@@ -47,8 +47,7 @@ func (s *runningServer) observe(ctx context.Context) notify.Observation {
 func (s *runningServer) handleCheckups() {
 	control.Handle(&s.control, monitor.PathFacts, func(ctx context.Context, probe bool) (diagnosis.Machine, error) {
 		facts := s.machine.Monitor().Facts(ctx, probe)
-		facts.Undelivered = s.cfg.Notifier.Failures()
-		facts.Move = s.describeMove()
+		s.completeFacts(&facts)
 		return facts, nil
 	})
 	control.Handle(&s.control, monitor.PathReport, func(ctx context.Context, _ struct{}) (monitor.Report, error) {

@@ -61,12 +61,16 @@ type gatewayMachine struct {
 	certificateFile string
 	// folderKey encrypts the private key in certificateFile if the disk is encrypted.
 	folderKey *atrest.Key
-	// metrics count the requests, also without --metrics-listen.
+	// metrics, unless nil, count the requests.
 	metrics *gateway.Metrics
 }
 
 // Gateway is a gateway whose ports and files are open.
 type Gateway struct {
+	// RenewLogin, unless nil, is called when the cluster refuses the gateway. That brings back a key that was removed
+	// while the gateway was cut off.
+	RenewLogin func(context.Context) error
+
 	cfg                 gateway.Config
 	listener            net.Listener
 	isSeparate          bool
@@ -125,6 +129,9 @@ func openGatewayAt(place gatewayPlace, cfg GatewayConfig) (*Gateway, error) {
 	}
 	if place.machine != nil {
 		g.cfg.Metrics, g.host = place.machine.metrics, place.machine.host
+	}
+	if g.cfg.Metrics == nil {
+		g.cfg.Metrics = gateway.NewMetrics()
 	}
 	err := g.listen(place)
 	if err == nil {
@@ -203,7 +210,7 @@ func (g *Gateway) reachBeyondLoopback(place gatewayPlace, at *net.TCPAddr) error
 
 // startObserving opens the access log and the port for metrics, as far as they are wanted.
 func (g *Gateway) startObserving(accessLog, metricsListen string) error {
-	var observers []func(s3.Served)
+	observers := []func(s3.Served){g.cfg.Metrics.Count}
 	if accessLog != "" {
 		log, err := gateway.OpenAccessLog(accessLog, g.cfg.S3.Logger)
 		if err != nil {
@@ -219,14 +226,8 @@ func (g *Gateway) startObserving(accessLog, metricsListen string) error {
 		if err != nil {
 			return err
 		}
-		if g.cfg.Metrics == nil {
-			g.cfg.Metrics = gateway.NewMetrics()
-		}
 		go g.cfg.Metrics.Serve(listener)
 		g.closers = append(g.closers, listener)
-	}
-	if g.cfg.Metrics != nil {
-		observers = append(observers, g.cfg.Metrics.Count)
 	}
 	g.cfg.S3.Served = func(r s3.Served) {
 		for _, observe := range observers {
@@ -235,6 +236,9 @@ func (g *Gateway) startObserving(accessLog, metricsListen string) error {
 	}
 	return nil
 }
+
+// Metrics returns the metrics of the gateway.
+func (g *Gateway) Metrics() *gateway.Metrics { return g.cfg.Metrics }
 
 // URL returns the URL for S3 clients.
 func (g *Gateway) URL() string { return cmp.Or(g.publicURL, g.url) }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/health/gatewaymetrics"
 	"github.com/ashlar/ashlar/internal/health/gatewayrecord"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol"
@@ -37,8 +38,8 @@ func (g *Gateway) isMissed() bool {
 	return g.isSeparate && (!isLocal || isProxied)
 }
 
-// startReporting reports the gateway's URLs and bad links to the leader: once before it returns, and then periodically
-// until ctx ends or stop is called. CLI commands on any machine learn the public addresses from these reports.
+// startReporting reports the gateway's URLs, bad links and metrics to the leader: once before it returns, and then
+// periodically until ctx ends or stop is called. Commands learn the public addresses from these reports.
 //
 // The end of ctx means that somebody stops the gateway. It then deletes its record at once, because it may be killed while
 // its requests drain.
@@ -53,11 +54,11 @@ func (g *Gateway) startReporting(ctx context.Context, c *client.Client) (stop fu
 	running, cancel := context.WithCancel(ctx)
 	pause, isAdmitted := reportEvery, true
 	send := func() *pb.GatewaysAnswer {
-		asking, cancel := context.WithTimeout(running, reportTimeout)
-		defer cancel()
-		answer := &pb.GatewaysAnswer{}
 		q.BadLinks = c.BadLinks()
-		err := c.Ask(asking, protocol.PathGateways, q, answer)
+		answer, err := sendReport(running, c, q)
+		if protocol.KindOf(err) == protocol.Unauthorized && g.renewLogin(running) {
+			answer, err = sendReport(running, c, q)
+		}
 		if err != nil {
 			logger.Debug("could not report the gateway's addresses to the leader", "err", err)
 		}
@@ -78,6 +79,10 @@ func (g *Gateway) startReporting(ctx context.Context, c *client.Client) (stop fu
 			if !sleep.For(running, pause) {
 				break
 			}
+			q.Metrics = nil
+			if answer.GetWantsMetrics() {
+				q.Metrics = g.encodeMetrics()
+			}
 		}
 		if ctx.Err() == nil || !q.IsSeparate || !isAdmitted {
 			return
@@ -87,6 +92,39 @@ func (g *Gateway) startReporting(ctx context.Context, c *client.Client) (stop fu
 		}
 	})
 	return func() { cancel(); reporting.Wait() }
+}
+
+func sendReport(ctx context.Context, c *client.Client, q *pb.GatewaysRequest) (*pb.GatewaysAnswer, error) {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	answer := &pb.GatewaysAnswer{}
+	return answer, c.Ask(ctx, protocol.PathGateways, q, answer)
+}
+
+// renewLogin reports whether the cluster has renewed the gateway's certificate.
+func (g *Gateway) renewLogin(ctx context.Context) bool {
+	if g.RenewLogin == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, reportEvery)
+	defer cancel()
+	err := g.RenewLogin(ctx)
+	if err != nil {
+		g.cfg.S3.Logger.Warn("the cluster refuses this gateway", "err", err)
+	}
+	return err == nil
+}
+
+// encodeMetrics returns nil after a failure, so that the rest of the report still arrives.
+func (g *Gateway) encodeMetrics() (encoded []byte) {
+	families, err := g.cfg.Metrics.Gatherer().Gather()
+	if err == nil {
+		encoded, err = gatewaymetrics.Encode(families)
+	}
+	if err != nil {
+		g.cfg.S3.Logger.Warn("the leader does not get the metrics of this gateway", "err", err)
+	}
+	return encoded
 }
 
 // updateRecords does what the leader has asked for. It ignores the end of ctx, so that no write overtakes the delete at a stop.

@@ -195,6 +195,7 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 	defer stopNotifier() // It uses the machine.
 	s.wasNew = s.machine.IsNew()
 	s.opened.Store(s.machine)
+	metrics.Add(s.machine.Monitor().NewCollector(s.completeFacts))
 	s.handleCheckups()
 	control.Handle(&s.control, giveup.Path, s.machine.GiveUp)
 	control.Handle(&s.control, giveup.PathSwap, s.machine.Swap)

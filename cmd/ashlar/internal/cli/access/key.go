@@ -22,6 +22,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -318,11 +319,9 @@ func keyRevokeCommand(a *app.App) *cobra.Command {
 		Long: "revoke invalidates a key. When the command has succeeded, no further write is accepted with that key,\n" +
 			"even on open connections.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return withKey(cmd.Context(), a, args[0], func(ctx context.Context, c *admin.Client, id string) error {
-				if id == args[0] {
-					cmdutil.WarnOfKeysNamed(ctx, a, c, id, true)
-				}
-				if err := c.RevokeKey(ctx, id); err != nil {
+			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
+				id, err := revokeKey(ctx, a, c, args[0])
+				if err != nil {
 					return err
 				}
 				a.Screen.Notef("revoked key %s", id)
@@ -330,6 +329,22 @@ func keyRevokeCommand(a *app.App) *cobra.Command {
 			})
 		},
 	}
+}
+
+// revokeKey revokes the key with this id or name, and returns its id.
+func revokeKey(ctx context.Context, a *app.App, c *admin.Client, name string) (string, error) {
+	id, err := cmdutil.FindKeyID(ctx, a, c, name)
+	// The key of a gateway that is gone is not listed, but could return.
+	if protocol.KindOf(err) == protocol.NotFound && access.CheckID(name) == nil && c.RevokeKey(ctx, name) == nil {
+		return name, nil
+	}
+	if err != nil {
+		return "", err
+	}
+	if id == name {
+		cmdutil.WarnOfKeysNamed(ctx, a, c, id, true)
+	}
+	return id, c.RevokeKey(ctx, id)
 }
 
 // withKey runs fn with the id of the key that has this id or name.

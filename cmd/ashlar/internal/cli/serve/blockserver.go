@@ -6,6 +6,7 @@ import (
 	"net"
 	"strings"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/blockserver"
@@ -97,7 +98,8 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 			}
 			single := singleRole{Start: start, rootKey: rootKey, notify: receivers, ledger: "blockserver " + cfg.Listen, logger: logger, badHost: badHost}
 			return single.run(cmd, a, func(ctx context.Context, p *role.Process) error {
-				cfg.Beside = p.WatchBlockserver
+				metrics := p.NewMetrics()
+				cfg.Beside, cfg.OtherMetrics = p.WatchBlockserver, func() prometheus.Gatherer { return metrics }
 				p.HandleForget()
 				return p.ServeOnDisks(ctx, cfg.Format, func() (err error) {
 					if err := p.CheckJoin(ctx, start.ReadCluster(), start.Folders, cfg.Token); err != nil {

@@ -188,6 +188,7 @@ func (m *metaserverFlags) serve(ctx context.Context, a *app.App, p *role.Process
 			return err
 		}
 	}
+	m.cfg.OtherMetrics = p.NewMetrics()
 	m.cfg.Beside = func(ctx context.Context, s *metaserver.Server) {
 		var backups sync.WaitGroup
 		defer backups.Wait()

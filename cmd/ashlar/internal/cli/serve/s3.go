@@ -155,6 +155,7 @@ func (f *s3Flags) openGateway(a *app.App, logger *slog.Logger) (*server.Gateway,
 	g, err := server.OpenJoiningGateway(address, f.login.dir, f.config(logger))
 	if err == nil {
 		f.login.hosts, f.login.logger = g.IssuedHosts(), logger
+		g.RenewLogin = f.login.renewWhileRunning
 	}
 	return g, err
 }
@@ -188,6 +189,7 @@ func (f *s3Flags) serve(ctx context.Context, a *app.App, logger *slog.Logger, re
 		return err
 	}
 	defer g.Close()
+	g.Metrics().Add(f.login.process.NewMetrics())
 	var c *client.Client
 	defer func() {
 		if c != nil {

@@ -97,6 +97,9 @@ func NewMetrics() *Metrics {
 // Gatherer returns the metrics of the gateway, without those of its process.
 func (m *Metrics) Gatherer() prometheus.Gatherer { return m.registry }
 
+// Add exports the metrics of c with those of the gateway.
+func (m *Metrics) Add(c prometheus.Collector) { m.registry.MustRegister(c) }
+
 // watchCertificate exports the expiry time of the certificate for S3 clients.
 func (m *Metrics) watchCertificate(source CertificateSource) {
 	opts := prometheus.GaugeOpts{

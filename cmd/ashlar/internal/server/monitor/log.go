@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
@@ -57,11 +56,10 @@ func (m *Monitor) KeepLogging(ctx context.Context) {
 		} else {
 			lastPadded = time.Now()
 		}
-		facts := m.collectAfter(ctx, m.read(reading, false))
+		causes := m.diagnose(ctx, m.read(reading, false))
 		if ctx.Err() != nil {
 			return
 		}
-		causes := diagnosis.Diagnose(facts).Complete(facts.Place).Causes
 		logged = m.logCauses(ctx, causes, logged)
 		lastDiagnosed = time.Now()
 	}

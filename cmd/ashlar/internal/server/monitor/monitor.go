@@ -98,6 +98,9 @@ type Monitor struct {
 	setAside             aside.Meter
 	// lastHang is when a disk was last found to hang, or nil.
 	lastHang atomic.Pointer[time.Time]
+	// last is for the metrics, and isRefreshing is set while a scrape has it renewed.
+	last         atomic.Pointer[lastDiagnosis]
+	isRefreshing atomic.Bool
 }
 
 // New returns the monitor of a server, which may use the same guards for its own looks at its folders.

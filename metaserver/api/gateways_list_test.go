@@ -7,11 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// TestWhichGatewaysAreMissed plays stories. +a starts the gateway a, -a stops it, !a kills it, E elects a leader, and a
-// dot lets ten seconds pass.
+// TestWhichGatewaysAreMissed plays stories. +a starts the gateway a, -a stops it, !a kills it, E elects a leader, a
+// dot lets ten seconds pass, and H an hour.
 func TestWhichGatewaysAreMissed(t *testing.T) {
 	for name, c := range map[string]struct{ story, missed string }{
 		"all run":                         {"+a +b .......", ""},
@@ -31,9 +32,16 @@ func TestWhichGatewaysAreMissed(t *testing.T) {
 		"or just before one":              {"+a !a . +b . E .......", ""},
 		"release 0.7 is never missed":     {"+old !old .......", ""},
 		"nor is that of `ashlar server`":  {"+server !server .......", ""},
+		"the replacement starts first":    {"+a ...... +b .. !a .......", ""},
+		"it replaces only one":            {"+a +b ...... +c .. !a !b .......", "b"},
+		"a later death is none of that":   {"+a H +b ............... !a .......", "a"},
+		"one is missed through the night": {"+a +b . . !a HHHHHHHHHHH", "a"},
+		"then it counts as scaled away":   {"+a +b . . !a HHHHHHHHHHHH .......", ""},
+		"if it returns, it counts again":  {"+a +b . . !a HHHHHHHHHHHHH +a .. !a .......", "a"},
+		"the last one is always missed":   {"+a +server . . !a HHHHHHHHHHHHH", "a"},
 		"and neither replaces a lost one": {"+a !a . +old +server .......", "a"},
 	} {
-		var watch gatewayWatch
+		var gateways gatewayList
 		now, group := time.Now(), Group{Term: 1}
 		running, records := map[string]bool{}, map[string]bool{}
 		report := func(name string) {
@@ -41,7 +49,10 @@ func TestWhichGatewaysAreMissed(t *testing.T) {
 			if name == "old" {
 				q.Report.Id = "old x:1"
 			}
-			answer := watch.add(q, slices.Sorted(maps.Keys(records)), group, now)
+			answer, err := gateways.add(&access.Principal{Key: name}, q, slices.Sorted(maps.Keys(records)), group, now)
+			if err != nil {
+				t.Fatal(err)
+			}
 			if answer.WantsRecord {
 				records[q.Report.Id] = true
 			}
@@ -59,8 +70,8 @@ func TestWhichGatewaysAreMissed(t *testing.T) {
 				delete(running, name)
 			case 'E':
 				group = Group{Term: group.Term + 1}
-			case '.':
-				for range word {
+			case '.', 'H':
+				for range len(word) * map[byte]int{'.': 1, 'H': 360}[word[0]] {
 					now = now.Add(10 * time.Second)
 					group.Led += 10 * time.Second
 					for _, name := range slices.Sorted(maps.Keys(running)) {
@@ -70,7 +81,7 @@ func TestWhichGatewaysAreMissed(t *testing.T) {
 			}
 		}
 		var missed string
-		for _, g := range watch.list(slices.Sorted(maps.Keys(records)), group, now) {
+		for _, g := range gateways.listFacts(slices.Sorted(maps.Keys(records)), group, now) {
 			if g.Missed > 0 {
 				missed += strings.TrimSuffix(g.ID, "/x:1")
 			}
