@@ -21,6 +21,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/internal/health/advice"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // day is a real scrape of a healthy cluster, with some changes.
@@ -43,8 +45,21 @@ const (
 	gone    = "_xN"
 )
 
-func finding(code string) change {
-	return change{`ashlar_meta_findings{code="` + code + `",job="ashlar"}`, "1xN"}
+// finding is one of the leader, with the usual severity of its code.
+func finding(code string) change { return symptom(code, "") }
+
+func symptom(code, cause string) change {
+	severity := "warning"
+	for _, kind := range advice.Kinds() {
+		if kind.Code() == code {
+			severity = strings.ToLower(kind.New("", "").GetSeverity().String())
+		}
+	}
+	return change{fmt.Sprintf(`ashlar_meta_findings{code=%q,cause=%q,severity=%q,job="ashlar"}`, code, cause, severity), "1xN"}
+}
+
+func ofMachine(code, scope string) change {
+	return change{fmt.Sprintf(`ashlar_machine_findings{code=%q,scope=%q,severity="warning",machine="a",job="ashlar"}`, code, scope), "1xN"}
 }
 
 // down switches off the machines whose addresses match.
@@ -82,6 +97,17 @@ func listDays(a, b, c string) []day {
 		{"restore.md: no recovery key", longDay, []change{finding("no-recovery-key")}, "NoRecoveryKey"},
 		{"restore.md: nobody has resumed", longDay, []change{finding("paused")}, "WorkPaused"},
 		{"restore.md: VM snapshots", minutes, []change{finding("not-serving")}, "NotServing"},
+
+		{"a later release has a new finding", minutes, []change{finding("not-yet-known")}, "Finding"},
+		{"a move is blocked", minutes, []change{ofMachine("move-blocked", "other")}, "Finding"},
+		{"a gateway's clock is wrong", minutes, []change{ofMachine("clock-wrong", "server")}, "Finding"},
+		{"a machine explains a lost disk", minutes, append(down(c+"7420"), finding("blockserver-silent"), ofMachine("disk-missing", "server")), "BlockserverDown"},
+		{"the leader sums up a dead machine", minutes, append(down(c), finding("machine-silent"), symptom("blockserver-silent", "machine-silent"),
+			symptom("metaserver-silent", "machine-silent"), symptom("no-spare-metaserver", "machine-silent")), "BlockserverDown MetaserverDown"},
+		{"a link hinders the repair", minutes, []change{{"at_risk", "7xN"}, finding("blockserver-unreachable"), symptom("blocks-at-risk", "blockserver-unreachable")}, "Finding"},
+		{"a gateway cannot store", minutes, []change{finding("gateway-cut-off"), {`ashlar_s3_requests_total{code="ServiceUnavailable",job="ashlar"}`, "0+600xN"}}, "Finding"},
+		{"a node is full", minutes, []change{{"disk_full.*" + a, "1xN"}, finding("blockserver-full")}, "DiskFull"},
+		{"Prometheus restarts beside a dead cluster", hours, []change{{"^ashlar_", gone}, {"^up", "1 _xN"}}, "AllMetaserversDown"},
 
 		{"no targets", minutes, []change{{".", gone}}, "NotScraped"},
 		{"a metaserver's certificate", minutes, []change{{"meta_certificate.*server.*" + a, "5e5xN"}}, "CertificateExpires"},
@@ -168,37 +194,57 @@ func checkDays(t *testing.T, scraped []Sample) {
 			hosts = append(hosts, strings.TrimSuffix(s.Metric["instance"], "7430"))
 		}
 	}
-	rules, err := filepath.Abs(alertsFile)
-	must(t, err)
 	for _, d := range listDays(hosts[0], hosts[1], hosts[2]) {
-		text, err := json.Marshal(map[string]any{"rule_files": []string{rules}, "evaluation_interval": fmt.Sprint(min(1+int(d.lasts.Hours()), 10), "m"), "tests": []any{d.describe(t, scraped)}})
-		must(t, err)
-		file := filepath.Join(t.TempDir(), "day.yaml")
-		must(t, os.WriteFile(file, text, 0o600))
-		if out, err := exec.CommandContext(t.Context(), "promtool", "test", "rules", file).CombinedOutput(); err != nil {
-			t.Errorf("%s: %v\n%s", d.name, err, out)
-		}
+		checkRules(t, d.lasts, d.describe(t, scraped))
 	}
 }
 
-// Each alert has a day, a link to a heading of the manual, and codes that findings have. Each page of docs/recover has an alert.
+func checkRules(t *testing.T, lasts time.Duration, test map[string]any) {
+	rules, err := filepath.Abs(alertsFile)
+	must(t, err)
+	text, err := json.Marshal(map[string]any{"rule_files": []string{rules}, "evaluation_interval": fmt.Sprint(min(1+int(lasts.Hours()), 10), "m"), "tests": []any{test}})
+	must(t, err)
+	file := filepath.Join(t.TempDir(), "day.yaml")
+	must(t, os.WriteFile(file, text, 0o600))
+	if out, err := exec.CommandContext(t.Context(), "promtool", "test", "rules", file).CombinedOutput(); err != nil {
+		t.Errorf("%s: %v\n%s", test["name"], err, out)
+	}
+}
+
+// Each kind of warning and critical finding has a cluster of its own here, and must raise one alert with its code.
+func TestEachFindingRaisesOneAlert(t *testing.T) {
+	tier.Need(t, tier.CI)
+	t.Setenv("PATH", os.Getenv("ASHLAR_S3_CLIENTS")+":"+os.Getenv("PATH"))
+	tier.NeedProgram(t, "promtool")
+	var input, firing []map[string]any
+	for _, kind := range advice.Kinds() {
+		if code := kind.Code(); kind.New("", "").GetSeverity() != pb.Finding_NOTE {
+			series := strings.Replace(finding(code).series, `job="ashlar"`, fmt.Sprintf("job=%q", code), 1)
+			input = append(input, map[string]any{"series": series, "values": "1x1500"})
+			firing = append(firing, map[string]any{"labels": fmt.Sprintf("{job=%q,code=%[1]q}", code), "value": 1})
+		}
+	}
+	checkRules(t, longDay, map[string]any{"name": "every finding", "interval": "1m", "input_series": input, "promql_expr_test": []any{
+		map[string]any{"expr": `count by (job, code) (ALERTS{alertstate="firing",job!=""})`, "eval_time": "25h", "exp_samples": firing},
+	}})
+}
+
+// Each alert has a day, and a link to a heading of the manual. Each page of docs/recover has an alert.
 func TestAlertsLeadToHelp(t *testing.T) {
 	var file struct {
 		Groups []struct {
 			Rules []struct {
-				Alert, Expr string
+				Alert       string
 				Annotations map[string]string
 			}
 		}
 	}
 	must(t, yaml.Unmarshal([]byte(readFile(t, alertsFile)), &file))
-	findings := ""
-	sources, _ := filepath.Glob("../../metaserver/api/findings/*.go")
-	for _, source := range sources {
-		findings += readFile(t, source)
-	}
 	days, linked := listDays("a", "b", "c"), map[string]bool{}
 	for _, rule := range file.Groups[0].Rules {
+		if rule.Alert == "" {
+			continue // It records a series.
+		}
 		if !slices.ContainsFunc(days, func(d day) bool {
 			return slices.Contains(strings.Fields(d.alerts), strings.TrimPrefix(rule.Alert, "Ashlar"))
 		}) {
@@ -210,13 +256,6 @@ func TestAlertsLeadToHelp(t *testing.T) {
 		headings := strings.NewReplacer(" ", "-", ",", "", "'", "").Replace(strings.ToLower(readFile(t, page)))
 		if anchor != "" && !strings.Contains(headings, "#-"+anchor+"\n") {
 			t.Errorf("%s links to %s, which has no such heading", rule.Alert, link)
-		}
-		if codes := regexp.MustCompile(`findings\{code=~?"(.*?)"`).FindStringSubmatch(rule.Expr); codes != nil {
-			for code := range strings.SplitSeq(codes[1], "|") {
-				if !strings.Contains(findings, strconv.Quote(code)) {
-					t.Errorf("%s waits for the finding %s, which does not exist", rule.Alert, code)
-				}
-			}
 		}
 	}
 	// No alert says that a whole cluster is lost. The page on restores leads on to that on exports.

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -69,7 +70,7 @@ func TestPrometheus(t *testing.T) {
 			Panels []struct{ Targets []struct{ Expr string } }
 		}
 		must(t, json.Unmarshal([]byte(readFile(t, dashboardFile)), &dashboard))
-		_, err := gateway.Do(t.Context(), s3test.Request{Method: http.MethodGet, Path: "/load/missing"})
+		_, err := gateway.Do(t.Context(), s3test.Request{Method: http.MethodGet, Path: "/load", Query: url.Values{"max-keys": {"many"}}})
 		must(t, err)
 		queries := 0
 		for _, panel := range dashboard.Panels {

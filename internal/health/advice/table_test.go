@@ -75,7 +75,7 @@ func TestOnlyTheTableHasCodes(t *testing.T) {
 
 func TestAlertsUseKnownCodes(t *testing.T) {
 	alerts, err := os.ReadFile(repository + "deploy/monitoring/alerts.yaml")
-	selectors := regexp.MustCompile(`findings\{code=~?"([^"]+)"`).FindAllStringSubmatch(string(alerts), -1)
+	selectors := regexp.MustCompile(`(?:\{code=~?"|"code", "|, code: )([a-z][a-z|-]+)`).FindAllStringSubmatch(string(alerts), -1)
 	if len(selectors) == 0 {
 		t.Fatalf("no alert names a code: %v", err)
 	}
