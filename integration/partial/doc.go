@@ -18,6 +18,8 @@
 //   - Keys are required: no metaserver ever serves a client without an access key.
 //   - Advice loses nothing: after an Accident, an Operator who does only what `ashlar doctor` prints reaches "All is
 //     well", and has every object that some disk still held.
+//   - Alerts follow: each accident that needs the Operator makes an alert of a real Prometheus fire, and colors the
+//     dashboard. The alerts end after the mend.
 //   - Promises are kept: while a link is broken, the clients are still served after the stop of a server that `node may-stop`
 //     allows, and after the loss of a machine that `status` says the cluster survives.
 //   - Load is no fault: it changes neither the leader nor the voters, and raises no alarm, also on slow hard disks.

@@ -184,7 +184,7 @@ func TestEachFindingThatCanLoseDataHasAnIncident(t *testing.T) {
 func TestOperator(t *testing.T) {
 	needSites(t)
 	seed := cmp.Or(*firstSeed, chance.New(t).Uint64N(1<<32))
-	attendAll(t, len(someIncidents), func(i int) (incident, uint64) { return someIncidents[i], seed })
+	attendAll(t, len(someIncidents), func(i int) (incident, uint64) { return someIncidents[i], seed }, incident.run)
 }
 
 func TestRandomIncidents(t *testing.T) {
@@ -200,10 +200,10 @@ func TestRandomIncidents(t *testing.T) {
 	attendAll(t, *seeds*len(names), func(i int) (incident, uint64) {
 		seed := first + uint64(i/len(names))
 		return draws[names[i%len(names)]](rand.New(rand.NewPCG(seed, 0))), seed
-	})
+	}, incident.run)
 }
 
-func attendAll(t *testing.T, count int, choose func(int) (incident, uint64)) {
+func attendAll(t *testing.T, count int, choose func(int) (incident, uint64), run func(incident, *testing.T, *Operator)) {
 	lines := make([]string, count)
 	places := make(chan struct{}, *atOnce)
 	var running sync.WaitGroup
@@ -225,7 +225,7 @@ func attendAll(t *testing.T, count int, choose func(int) (incident, uint64)) {
 					lines[i] = fmt.Sprintf("%-80s %d steps %v %s\n", name, o.Steps, slices.Compact(o.Followed), judge(t, o.Steps > stepsAim))
 					t.Log(lines[i])
 				}()
-				in.run(t, o)
+				run(in, t, o)
 			})
 		})
 	}
@@ -234,7 +234,12 @@ func attendAll(t *testing.T, count int, choose func(int) (incident, uint64)) {
 }
 
 func (in incident) run(t *testing.T, o *Operator) {
-	s := o.Scene
+	in.strike(t, o.Scene, in.prepare(t, o.Scene))
+	in.mend(t, o)
+}
+
+// prepare starts the site, and returns the part that each accident strikes.
+func (in incident) prepare(t *testing.T, s *Scene) []Part {
 	must(t, s.Start())
 	if err := s.VerifyKeysAreRequired(); err != nil {
 		t.Error(err)
@@ -269,6 +274,10 @@ func (in incident) run(t *testing.T, o *Operator) {
 			must(t, err)
 		}
 	}
+	return struck
+}
+
+func (in incident) strike(t *testing.T, s *Scene, struck []Part) {
 	for i, a := range in.accidents {
 		p := struck[i]
 		if a.Name != Firewall.Name {
@@ -281,6 +290,10 @@ func (in incident) run(t *testing.T, o *Operator) {
 		must(t, err)
 		s.log("%s at %v", a.Name, p)
 	}
+}
+
+func (in incident) mend(t *testing.T, o *Operator) {
+	s := o.Scene
 	stopWriting := s.keepWriting()
 	defer stopWriting()
 	must(t, o.Attend())

@@ -98,10 +98,11 @@ func (j *joined) readRefusal(flags string) string {
 	return string(out)
 }
 
-// expire replaces the gateway's certificate by one that ended a year ago.
-func (j *joined) expire() {
+// expire replaces the certificate of the gateway on a machine by one that ended a year ago.
+func (j *joined) expire(name string) {
 	j.t.Helper()
-	path := filepath.Join(j.dir, gatewayFile)
+	file := name + "/" + join.FileName
+	path := filepath.Join(j.dir, file)
 	pair, err := tls.LoadX509KeyPair(path, path)
 	j.check(err)
 	text, err := os.ReadFile(filepath.Join(j.dir, "meta1/ashlar-authority.pem"))
@@ -111,7 +112,7 @@ func (j *joined) expire() {
 	old, err := ca.Revive(pair.Leaf, time.Now().Add(-400*24*time.Hour))
 	j.check(err)
 	j.check(os.WriteFile(filepath.Join(j.dir, "old.pem"), old, 0o600))
-	j.must("sed '/BEGIN CERTIFICATE/,/END CERTIFICATE/d' " + gatewayFile + " >>old.pem; mv old.pem " + gatewayFile)
+	j.must("sed '/BEGIN CERTIFICATE/,/END CERTIFICATE/d' " + file + " >>old.pem; mv old.pem " + file)
 }
 
 func (j *joined) gatewayKeys() []string {
@@ -122,7 +123,7 @@ func (j *joined) gatewayKeys() []string {
 func TestGatewayJoins(t *testing.T) {
 	j := startJoined(t, "")
 	j.kills["web"]()
-	j.expire()
+	j.expire("web")
 	j.start("web", j.line)
 	j.awaitServing()
 	j.kills["web"]()
@@ -138,7 +139,7 @@ func TestGatewayJoins(t *testing.T) {
 	j.wantRefused(" --domain s3.example.com", "has not joined for the host s3.example.com; start the gateway with --join and a --token")
 	j.must("ashlar key revoke " + strings.Fields(keys[0])[0])
 	j.wantRefused("", "ashlar token create --role gateway")
-	j.expire()
+	j.expire("web")
 	j.wantRefused("", "was revoked")
 	j.wantRefused(j.tokenFlag("client"), "needs one for the role gateway")
 	j.start("web", j.line+" --domain s3.example.com"+j.tokenFlag("gateway"))
@@ -163,6 +164,43 @@ func TestGatewayJoins(t *testing.T) {
 	j.check(os.WriteFile(filepath.Join(j.dir, gatewayFile), former, 0o600))
 	j.start("web", j.line+j.tokenFlag("gateway"))
 	j.awaitServing()
+}
+
+// TestGatewaysThatAreGoneLeaveNoKey: one that was only cut off serves again without a restart, and one that was off
+// without a token. One that was revoked meanwhile, or whose certificate has expired, stays out.
+func TestGatewaysThatAreGoneLeaveNoKey(t *testing.T) {
+	j := startJoined(t, "")
+	forget := "ashlar s3 forget $(hostname)/" + j.hosts["web"].Address + ":7480; "
+	for _, name := range []string{"off", "revoked", "expired"} {
+		var err error
+		j.hosts[name], err = j.network.Add(name)
+		j.check(err)
+		j.start(name, j.line+j.tokenFlag("gateway"))
+		j.awaitSuccess("grep -q 'serves S3 clients' " + name + ".log")
+		j.kills[name]()
+		forget += "ashlar s3 forget $(hostname)/" + j.hosts[name].Address + ":7480; "
+	}
+	revoked := strings.Fields(j.must("ashlar key list | grep 'gateway " + j.hosts["revoked"].Address + " '"))[0]
+	j.check(j.network.Isolate(j.hosts["web"]))
+	_, _ = j.try(forget) // A gateway that ran only for a moment has no record.
+	j.awaitSuccess("while ashlar key list | grep -q ' gateway '; do sleep 5; done")
+	if keys := j.gatewayKeys(); len(keys) > 0 {
+		t.Fatalf("the gateways have the keys %q", keys)
+	}
+
+	j.check(j.network.Heal())
+	j.awaitServing()
+	j.start("off", j.line)
+	wait.Within(t, j.ctx, "two keys", func() bool { return len(j.gatewayKeys()) == 2 })
+
+	j.must("ashlar key revoke " + revoked)
+	j.expire("expired")
+	for name, says := range map[string]string{"revoked": "was revoked", "expired": "has ended"} {
+		line := strings.NewReplacer("DIR", name, "HOST", j.hosts[name].Address).Replace(j.line)
+		if out, err := j.command(j.hosts[name], line).CombinedOutput(); err == nil || !strings.Contains(string(out), says) {
+			t.Errorf("the gateway %s must fail with %q: %v: %s", name, says, err, out)
+		}
+	}
 }
 
 // addAdminAddress returns a login file that remembers one more metaserver.

@@ -21,7 +21,8 @@ import (
 // own is a cluster that makes its own certificates, on machines of its own.
 type own struct {
 	*page
-	hosts map[string]*machines.Machine
+	network *machines.Network
+	hosts   map[string]*machines.Machine
 	// lines are what the first metaserver has printed to type next, by the command.
 	lines map[string]string
 	// kills end the servers that were started last, by the machine.
@@ -43,7 +44,7 @@ func newOwn(t *testing.T, names ...string) *own {
 	t.Helper()
 	ctx := begin(t)
 	n := newNetwork(t)
-	o := &own{page: &page{t, ctx, t.TempDir(), "", make(chan string, 4*len(names))}, hosts: map[string]*machines.Machine{}}
+	o := &own{page: &page{t, ctx, t.TempDir(), "", make(chan string, 4*len(names))}, network: n, hosts: map[string]*machines.Machine{}}
 	for _, name := range names {
 		m, err := n.Add(name)
 		if err != nil {

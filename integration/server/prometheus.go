@@ -23,31 +23,60 @@ import (
 // Prometheus is a real Prometheus server. It runs until the test ends.
 type Prometheus struct {
 	t       *testing.T
+	machine *Machine
 	address string
+	words   []string
+	process *exec.Cmd
+	log     strings.Builder
 }
 
 // StartPrometheus starts Prometheus from PATH, on loopback. It runs in the folder of m, where it finds the rules as
 // alerts.yaml.
 func StartPrometheus(m *Machine, config, rulesFile string) *Prometheus {
-	t := m.t
 	rules, err := os.ReadFile(rulesFile)
 	err = errors.Join(err, os.WriteFile(filepath.Join(m.Dir, "alerts.yaml"), rules, 0o600),
 		os.WriteFile(filepath.Join(m.Dir, "prometheus.yml"), []byte(config), 0o600))
-	p := &Prometheus{t, fmt.Sprint("127.0.0.1:", cluster.ReserveBasePort(t))}
-	var log strings.Builder
-	cmd := exec.CommandContext(t.Context(), "prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=series", "--web.listen-address="+p.address)
-	cmd.Dir, cmd.Env, cmd.Stderr = m.Dir, m.Env, &log
-	cluster.EndWithTest(cmd)
-	if err := errors.Join(err, cmd.Start()); err != nil {
-		t.Fatal(err)
+	if err != nil {
+		m.t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		if _ = cmd.Wait(); t.Failed() {
-			t.Log(&log)
+	return launchPrometheus(m, fmt.Sprint("127.0.0.1:", cluster.ReserveBasePort(m.t)), []string{"prometheus"})
+}
+
+// StartPrometheusOn starts Prometheus in the network namespace of m, whose folder must have prometheus.yml.
+func StartPrometheusOn(m *Machine, flags ...string) *Prometheus {
+	return launchPrometheus(m, m.Address+":9090", slices.Concat(m.enter, []string{"prometheus"}, flags))
+}
+
+func launchPrometheus(m *Machine, address string, words []string) *Prometheus {
+	words = append(words, "--config.file=prometheus.yml", "--storage.tsdb.path=series", "--web.listen-address="+address)
+	p := &Prometheus{t: m.t, machine: m, address: address, words: words}
+	p.start()
+	m.t.Cleanup(func() {
+		if _ = p.process.Wait(); m.t.Failed() {
+			m.t.Log(&p.log)
 		}
 	})
 	return p
 }
+
+func (p *Prometheus) start() {
+	p.process = exec.CommandContext(p.t.Context(), p.words[0], p.words[1:]...)
+	p.process.Dir, p.process.Env, p.process.Stderr = p.machine.Dir, p.machine.Env, &p.log
+	cluster.EndWithTest(p.process)
+	if err := p.process.Start(); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+// Restart kills Prometheus, and starts it again with its stored series.
+func (p *Prometheus) Restart() {
+	_ = p.process.Process.Kill()
+	_ = p.process.Wait()
+	p.start()
+}
+
+// queryClient uses no proxy.
+var queryClient = &http.Client{Transport: &http.Transport{}, Timeout: wait.Limit}
 
 // Sample is one series in the response to a query.
 type Sample struct {
@@ -81,7 +110,7 @@ func (p *Prometheus) QueryRange(expression string, begin, end time.Time, step ti
 }
 
 func (p *Prometheus) ask(path string, form url.Values) []Sample {
-	a, err := http.PostForm("http://"+p.address+"/api/v1/"+path, form)
+	a, err := queryClient.PostForm("http://"+p.address+"/api/v1/"+path, form)
 	if err != nil {
 		return nil
 	}
