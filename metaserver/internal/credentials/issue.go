@@ -118,7 +118,9 @@ func (k *Keeper) admitGateway(ctx context.Context, r state.Reader, id string, ce
 	case k.cfg.Now().After(certificate.NotAfter):
 		return protocol.RefusedExpired.Errorf("the gateway was gone until its certificate expired, so its key %s has ended", id)
 	}
-	name := "gateway " + listHosts(certificate)[0]
+	hosts := listHosts(certificate)
+	// Every gateway has the name localhost too.
+	name := "gateway " + hosts[max(0, slices.IndexFunc(hosts, func(host string) bool { return host != "localhost" }))]
 	return k.server.CreateGatewayKey(ctx, id, name[:min(len(name), protocol.MaxKeyNameLength)])
 }
 
