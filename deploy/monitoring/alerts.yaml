@@ -268,7 +268,7 @@ groups:
             or ashlar_machine_findings{severity=~"warning|critical",scope="server"} unless on (job) (
               up{ashlar_role!=""} == 0
               or ashlar_meta_raft_has_leader == 0
-              or ashlar_meta_findings{severity!="note",code=~".+-(silent|unreachable|cut-off|full)|disk-.+|not-serving|only-reads"}
+              or ashlar_meta_findings{severity!="note",code=~".+-(silent|unreachable|out-of-reach|cut-off|full)|disk-.+|not-serving|only-reads"}
             )
           )
           unless on (job, severity, code) ALERTS{alertname!="AshlarFinding"}

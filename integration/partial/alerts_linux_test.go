@@ -48,7 +48,7 @@ func TestAlerts(t *testing.T) {
 		m := newMonitor(t, s.Site)
 		m.follow(s.listReachable())
 		must(t, s.Await("a quiet Prometheus", m.checkQuiet))
-		before := m.readTiles()
+		m.awaitGreen()
 
 		in.strike(t, s, parts)
 		stopWriting := s.keepWriting()
@@ -66,7 +66,7 @@ func TestAlerts(t *testing.T) {
 		if len(fired) > 0 {
 			fired = m.awaitPending()
 			m.checkPagesOnce(fired)
-			must(t, s.Await("the dashboard to show it", func() error { return m.checkTiles(before, fired) }))
+			must(t, s.Await("the dashboard to show it", func() error { return m.checkTiles(fired) }))
 		}
 		t.Logf("the alerts are %v", nameAlerts(fired))
 
@@ -91,7 +91,7 @@ func TestAlertsOutlastARestartOfPrometheus(t *testing.T) {
 	m.follow(s.Hosts)
 	must(t, s.Await("a quiet Prometheus", m.checkQuiet))
 	m.prometheus.Await(`ashlar_s3_requests_total{job="` + siteJob + `",operation="PutObject",gateway!=""}`)
-	before := m.readTiles()
+	m.awaitGreen()
 
 	for _, h := range s.Servers() {
 		h.SwitchOff()
@@ -103,7 +103,7 @@ func TestAlertsOutlastARestartOfPrometheus(t *testing.T) {
 		if got := nameAlerts(fired); !slices.Equal(got, want) {
 			return fmt.Errorf("the alerts are %q", got)
 		}
-		return m.checkTiles(before, fired)
+		return m.checkTiles(fired)
 	}
 	must(t, s.Await("the alerts", showsOutage))
 	m.prometheus.Restart()

@@ -210,18 +210,31 @@ func (m *monitor) readTiles() map[string]string {
 	return colors
 }
 
-// checkTiles returns nil if the dashboard shows what the alerts say. before has its colors on a good day.
-func (m *monitor) checkTiles(before map[string]string, fired []server.Sample) error {
+// awaitGreen waits until the tiles that checkTiles looks at are green.
+func (m *monitor) awaitGreen() {
+	must(m.t, m.site.Await("a green dashboard", func() error {
+		now := m.readTiles()
+		for _, title := range []string{"Leader", "Servers down", "Critical findings", "Warnings", "Free space"} {
+			if now[title] != "green" {
+				return fmt.Errorf("the tiles are %v", now)
+			}
+		}
+		return nil
+	}))
+}
+
+// checkTiles returns nil if the dashboard shows what the alerts say.
+func (m *monitor) checkTiles(fired []server.Sample) error {
+	if len(m.listFiring(siteJob)) == 0 {
+		return nil // The cluster has mended itself meanwhile.
+	}
 	now := m.readTiles()
 	isCritical := slices.ContainsFunc(fired, func(a server.Sample) bool { return a.Metric["severity"] == "critical" })
-	isFull := len(m.prometheus.Query(`ashlar_meta_findings{code="blockserver-full",cause="no-write-quorum"}`)) > 0
-	hasTurned := func(title string) bool { return before[title] == "green" && now[title] != "green" }
-	switch {
-	case len(m.listFiring(siteJob)) == 0: // The cluster has mended itself meanwhile.
-		return nil
-	case isCritical && !hasTurned("Critical findings"), isFull && !(hasTurned("Free space") && now["Free space"] == "red"):
-	case slices.ContainsFunc([]string{"Servers down", "Critical findings", "Warnings"}, hasTurned):
-		return nil
+	isFull := slices.ContainsFunc(fired, func(a server.Sample) bool { return a.Metric["code"] == "metadata-full" })
+	isAllGreen := now["Servers down"] == "green" && now["Critical findings"] == "green" && now["Warnings"] == "green"
+	hidesOutage, hidesFullStore := isCritical && now["Critical findings"] != "red", isFull && now["Free space"] != "red"
+	if isAllGreen || hidesOutage || hidesFullStore {
+		return fmt.Errorf("with the alerts %q, the tiles are %v", nameAlerts(fired), now)
 	}
-	return fmt.Errorf("with the alerts %q, the tiles were %v and are %v", nameAlerts(fired), before, now)
+	return nil
 }
