@@ -151,6 +151,7 @@ func (w *world) startNode(id protocol.NodeID) *node {
 		}
 		return n.storeAndAck(ctx)
 	})
+	s.HandleRaw("/healthz", func(*fasthttp.RequestCtx) error { return nil })
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(narrow{ln, w.link}) }()
 	w.t.Cleanup(func() {

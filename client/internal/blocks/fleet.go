@@ -118,6 +118,7 @@ func NewFleet(cfg Config) *Fleet {
 	f.touches = &queries[[]protocol.Claim]{}
 	f.notifier = newNotifier(f.meta, cfg.Logger)
 	f.work.Go(func() { f.notifier.run(f.ctx) })
+	f.work.Go(f.keepConnectionsOpen)
 	return f
 }
 

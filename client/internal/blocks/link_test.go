@@ -14,6 +14,8 @@ import (
 type link struct {
 	rate     atomic.Int64
 	up, down pipe
+	// roundTrip delays each request, in nanoseconds. connections counts those that were opened.
+	roundTrip, connections atomic.Int64
 }
 
 // pipe is one direction of a link; it is busy until the last byte has passed.
@@ -94,6 +96,7 @@ func (n narrow) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	n.link.connections.Add(1)
 	return &narrowConn{c, n.link}, nil
 }
 
@@ -110,7 +113,7 @@ func (c *narrowConn) Read(b []byte) (int, error) {
 		b = b[:min(len(b), parts)]
 	}
 	n, err := c.Conn.Read(b)
-	time.Sleep(c.link.up.delayFor(n, c.link.rate.Load()))
+	time.Sleep(c.link.up.delayFor(n, c.link.rate.Load()) + time.Duration(c.link.roundTrip.Load()))
 	return n, err
 }
 
