@@ -3,9 +3,11 @@
 package distance
 
 import (
+	"net/http"
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/integration/wait"
 )
 
@@ -41,8 +43,13 @@ func TestTraffic(t *testing.T) {
 	inEachDeployment(t, func(t *testing.T, deploy deployment) {
 		b := startBed(t, deploy, ashlar)
 		b.setRoundTrip(120 * time.Millisecond)
-		m := &meter{t: t, site: b.listOthers(b.findLeader())[0]}
+		writer := b.listOthers(b.findLeader())[0].s3
 		b.holdTraffic("at rest", 1.3, func() {})
-		b.holdTraffic("with a small write every five seconds", 1.6, func() { m.send(m.newPut(100)) })
+		b.holdTraffic("with a small write every five seconds", 1.6, func() {
+			answer, err := writer.Do(t.Context(), s3test.Request{Method: http.MethodPut, Path: objectPath("log"), Body: make([]byte, 100)})
+			if err != nil || answer.Status != http.StatusOK {
+				t.Errorf("a write: %v, %v", answer, err)
+			}
+		})
 	})
 }
