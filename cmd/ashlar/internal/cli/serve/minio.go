@@ -266,7 +266,7 @@ func (f *serverFlags) logMinIO(a *app.App, log *slog.Logger) {
 		open = append(open, "bucket policies and ACLs can make objects public")
 	}
 	if slices.Contains(f.gateway.corsOrigins, "*") {
-		open = append(open, "CORS for all origins")
+		open = append(open, "CORS for all origins, unless a move finds others in MinIO's settings")
 	}
 	log.Warn("these defaults are more open than those of `ashlar server`: " + strings.Join(open, "; "))
 	for _, warning := range f.minio.Warnings {
