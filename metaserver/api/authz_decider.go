@@ -115,7 +115,7 @@ func (d *decider) decideNow() error {
 }
 
 func (d *decider) decideAt(level pb.Level, decide func() error) error {
-	v, err := d.api.cfg.Log.View(d.Context, level, protocol.Version{})
+	v, err := d.api.openView(d.Context, level, nil)
 	if err != nil {
 		return err
 	}

@@ -52,7 +52,8 @@ func (a *asker) ask(serial uint64) (sent bool) {
 func (a *asker) receive() (link.TermAnswer, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.conn == nil {
+	// The asker's goroutine may have taken the connection since, or even have received the response.
+	if a.conn == nil || a.asked == 0 {
 		return link.TermAnswer{}, errNotPrompt
 	}
 	said, err := a.conn.Receive()

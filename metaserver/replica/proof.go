@@ -16,11 +16,20 @@ import (
 // awaitProofAsLeader returns when the state has all that was committed before the call. The leader too waits for its
 // commit index, because a follower may have applied and shown that entry already.
 func (r *Replica) awaitProofAsLeader(ctx context.Context) error {
+	isAlone := r.isOnlyMember()
 	confirmed, err := r.rounds.awaitRound(ctx)
-	if err != nil {
+	if err != nil || isAlone {
 		return err
 	}
 	return r.awaitApplied(ctx, confirmed.index)
+}
+
+// isOnlyMember reports whether no other member can have shown more than this one. Its reads then go on while its applier
+// waits for a disk.
+func (r *Replica) isOnlyMember() bool {
+	applied, _ := r.progress.read()
+	last := r.committed.newest()
+	return len(last.servers) == 1 && applied >= last.index && len(r.servers()) == 1
 }
 
 // awaitProofAsFollower does the same on a follower. It waits for its own log for about as long as the leader would need to

@@ -176,9 +176,7 @@ var proofScenarios = []struct {
 		mutate(leader)
 		leader.states.mu.Lock() // This stops its applier.
 		defer leader.states.mu.Unlock()
-		command, err := putCommand("a", "new").MarshalVT()
-		mustSucceed(t, err)
-		leader.raftNode().ApplyLog(raft.Log{Data: appendCommand(nil, command)}, 0)
+		leader.appendUnbatched("new")
 		wait.Until(t, "a follower shows the new value", func() bool {
 			got, _ := getAnywhere(testContext(t), followers[0].Replica, "a")
 			return got == "new"
@@ -212,6 +210,12 @@ func (g *group) storeWithoutCommit(leader, follower *member, value string) {
 	gate := make(chan struct{})
 	g.net.afterWrite.Store([2]string{leader.name, follower.name}, heldAfter{[]byte(value), gate})
 	g.t.Cleanup(func() { close(gate) })
+	// Without the others, the entry cannot be committed before it has been sent to this follower.
+	for _, m := range g.others(leader) {
+		if m != follower {
+			defer g.net.holdEntries(leader, m)()
+		}
+	}
 	g.put("a", value)
 	last, _ := leader.logs.LastIndex()
 	wait.Until(g.t, "the follower has the entry", func() bool { return follower.raftNode().LastIndex() >= last })
@@ -239,6 +243,25 @@ func TestAFollowerReadsWhatItHasOnlyStored(t *testing.T) {
 		t.Fatalf("before the read, the follower has %q, %v", got, err)
 	}
 	followers[0].awaitRead("new")
+}
+
+// A sole member has no follower that could be ahead of it.
+func TestTheOnlyMemberReadsWhileItsApplierWaits(t *testing.T) {
+	t.Parallel()
+	_, m, _ := newGroupWithOld(t, 1)
+	m.states.mu.Lock()
+	defer m.states.mu.Unlock()
+	before := m.raftNode().CommitIndex()
+	m.appendUnbatched("new")
+	wait.Until(t, "the entry is committed", func() bool { return m.raftNode().CommitIndex() > before })
+	mustSucceed(t, m.awaitProofAsLeader(testContext(t)))
+}
+
+// appendUnbatched gives raft a value for the key "a", and does not wait.
+func (m *member) appendUnbatched(value string) {
+	command, err := putCommand("a", value).MarshalVT()
+	mustSucceed(m.g.t, err)
+	m.raftNode().ApplyLog(raft.Log{Data: appendCommand(nil, command)}, 0)
 }
 
 // A round does not wait for the responses to the one before it.

@@ -34,6 +34,8 @@ type rounds struct {
 	mu sync.Mutex
 	// waiting is the next round, if reads are waiting for one. newest is the round that keeps it from beginning.
 	waiting, newest *round
+	// running counts the rounds that have got their turn, and have not ended.
+	running int
 	// answered is closed and replaced whenever an asker has a response, and answers counts these.
 	answered chan struct{}
 	answers  uint64
@@ -56,6 +58,8 @@ const (
 	promptly = 2 * time.Millisecond
 	// roundsPerTrip is how many rounds may begin in the time that one takes. A read waits for at most that part of it.
 	roundsPerTrip = 16
+	// maxRounds bounds the rounds that run at once, while responses are later than usual.
+	maxRounds = 2 * roundsPerTrip
 )
 
 // errNotPrompt means that members did not respond promptly, or have no connection yet.
@@ -134,20 +138,24 @@ func (r *rounds) awaitRound(ctx context.Context) (commit, error) {
 
 // giveTurn lets the waiting round start, unless another keeps it back. The caller holds mu.
 func (r *rounds) giveTurn() {
-	if r.newest == nil && r.waiting != nil {
+	if r.newest == nil && r.waiting != nil && r.running < maxRounds {
 		r.newest = r.waiting
+		r.running++
 		r.waiting.turn <- struct{}{}
 	}
 }
 
 // admitNext lets the round after now start.
-func (r *rounds) admitNext(now *round) {
+func (r *rounds) admitNext(now *round, hasEnded bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if hasEnded {
+		r.running--
+	}
 	if r.newest == now {
 		r.newest = nil
-		r.giveTurn()
 	}
+	r.giveTurn()
 }
 
 // runRound runs one round. If voters respond slowly, the round continues in the background after runRound returns.
@@ -181,7 +189,7 @@ func (r *rounds) runRound(now *round) {
 		asked[i].setRequest(serial)
 	}
 	r.group.Go(func() {
-		overlap := time.AfterFunc(spacing-time.Since(begun), func() { r.admitNext(now) })
+		overlap := time.AfterFunc(spacing-time.Since(begun), func() { r.admitNext(now, false) })
 		defer overlap.Stop()
 		confirmed, err := r.awaitAnswers(q, serial, asked)
 		r.endRound(now, confirmed, err)
@@ -195,7 +203,7 @@ func (r *rounds) endRound(now *round, confirmed commit, err error) {
 	}
 	now.commit, now.err = confirmed, err
 	close(now.done)
-	r.admitNext(now)
+	r.admitNext(now, true)
 }
 
 func (r *rounds) isHigher(term, ofLeader uint64) bool {

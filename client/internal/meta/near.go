@@ -25,22 +25,30 @@ const (
 	// cannot serve reads. Only a request begins a measurement, so an idle client makes none.
 	measureEvery = time.Minute
 	measureSoon  = 10 * time.Second
-	// samples is how many requests measure a round trip. The first may have to connect.
-	samples = 3
+	// samples is how many requests measure a round trip.
+	samples = 2
+	// firstPause and longestPause bound how long reads avoid the nearest voter after a failure.
+	firstPause, longestPause = 10 * time.Second, 5 * time.Minute
 	// followerReadLevel is the feature level from which followers serve linearizable reads.
 	followerReadLevel = 9
 	// minNearTimeout is the least time that the nearest voter gets, before the read goes to the leader.
 	minNearTimeout = time.Second
 )
 
-// distances is the result of the last measurement. Group.mu guards it.
+// distances is what a client knows about its nearest voter. Group.mu guards it.
 type distances struct {
+	measurement
+	isMeasuring bool
+	avoidUntil  time.Time
+	pause       time.Duration
+}
+
+type measurement struct {
 	// trips has the round-trip time to each endpoint that has responded.
 	trips map[string]time.Duration
 	// nearest is the nearest voter that knows a leader, or "".
-	nearest     string
-	validUntil  time.Time
-	isMeasuring bool
+	nearest    string
+	validUntil time.Time
 }
 
 // readNear tries a read of an S3 request at the nearest voter. If it is not served, ans is empty.
@@ -56,18 +64,36 @@ func (g *Group) readNear(ctx context.Context, path string, req, ans rpc.Message)
 	defer trace.Begin(ctx, trace.Metaservers).End()
 	to := target{addr: addr, path: path, timeout: max(minNearTimeout, roundTripsOfCheck*tripToLeader), isNear: true}
 	err = g.callOnce(ctx, to, delegated(ctx, req), ans)
-	switch protocol.KindOf(err) {
-	case protocol.Busy, protocol.TicketRefused, protocol.Canceled:
-	case protocol.NotLeader, protocol.Unavailable, protocol.UnknownOutcome, protocol.WrongCluster, protocol.Internal, protocol.Corrupt, protocol.Removed:
-		if ctx.Err() == nil {
-			g.avoidNearest()
-		}
-	default:
+	if isFinal(ans, err) {
 		g.noteVersionOf(ans)
 		return true, err
 	}
+	if isFaultOfServer(err) && ctx.Err() == nil {
+		g.avoidNearest()
+	}
 	proto.Reset(ans)
 	return false, nil
+}
+
+// isFinal reports whether a follower's response says something about the state. Refusals are left to the leader, because
+// they can also come from a follower's own disk, clock or key file.
+func isFinal(ans rpc.Message, err error) bool {
+	switch protocol.KindOf(err) {
+	case 0:
+		ticket, isTicket := ans.(*pb.KeyTicketAnswer)
+		return !isTicket || ticket.GetOutcome() == pb.KeyTicketAnswer_GIVEN
+	case protocol.NotFound, protocol.NoSuchBucket, protocol.Changed, protocol.RangeInvalid:
+		return true
+	}
+	return false
+}
+
+func isFaultOfServer(err error) bool {
+	switch protocol.KindOf(err) {
+	case protocol.NotLeader, protocol.Unavailable, protocol.UnknownOutcome, protocol.WrongCluster:
+		return true
+	}
+	return false
 }
 
 // chooseNearest returns the nearest voter, if the endpoint that gets the other requests is much further away.
@@ -80,7 +106,7 @@ func (g *Group) chooseNearest() (addr string, tripToLeader time.Duration) {
 		g.background.Go(g.measureDistances)
 	}
 	tripToLeader = d.trips[g.preferred]
-	if d.nearest == "" || !isMuchNearer(d.trips[d.nearest], tripToLeader) {
+	if d.nearest == "" || time.Now().Before(d.avoidUntil) || !isMuchNearer(d.trips[d.nearest], tripToLeader) {
 		return "", 0
 	}
 	return d.nearest, tripToLeader
@@ -88,20 +114,28 @@ func (g *Group) chooseNearest() (addr string, tripToLeader time.Duration) {
 
 func isMuchNearer(trip, than time.Duration) bool { return 2*trip+minGain < than }
 
-// avoidNearest sends all reads to the leader until the next measurement.
+// avoidNearest sends all reads to the leader for a while. The pause grows while a voter fails soon after each one, as it
+// does while it catches up.
 func (g *Group) avoidNearest() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if d := &g.distances; d.nearest != "" {
-		d.nearest, d.validUntil = "", time.Now().Add(measureSoon)
+	d, now := &g.distances, time.Now()
+	switch {
+	case now.Before(d.avoidUntil):
+		return
+	case now.Sub(d.avoidUntil) < measureEvery:
+		d.pause = min(2*d.pause, longestPause)
+	default:
+		d.pause = firstPause
 	}
+	d.avoidUntil = now.Add(d.pause)
 }
 
 // measureDistances asks every endpoint for its status.
 func (g *Group) measureDistances() {
 	var mu sync.Mutex
 	var asking sync.WaitGroup
-	found, nearestOfAll := distances{trips: map[string]time.Duration{}}, ""
+	found, nearestOfAll := measurement{trips: map[string]time.Duration{}}, ""
 	for _, addr := range g.Endpoints() {
 		asking.Go(func() {
 			trip, status := g.measureTrip(addr)
@@ -127,20 +161,23 @@ func (g *Group) measureDistances() {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.distances = found
+	g.distances.measurement, g.distances.isMeasuring = found, false
 }
 
-// measureTrip returns the shortest of a few round trips, and a nil status if addr does not respond.
+// measureTrip returns the shortest of a few round trips, and a nil status if addr does not respond. It does not time the
+// status itself, which may have to connect, and costs the leader more than the others.
 func (g *Group) measureTrip(addr string) (trip time.Duration, status *pb.ClusterStatus) {
-	for i := range samples {
+	status, err := g.askStatus(g.life, addr, g.cfg.AttemptTimeout)
+	to := target{addr: addr, path: protocol.PathKeyTicket, timeout: g.cfg.AttemptTimeout}
+	for i := 0; i < samples && err == nil; i++ {
 		begun := time.Now()
-		var err error
-		if status, err = g.askStatus(g.life, addr, g.cfg.AttemptTimeout); err != nil {
-			return 0, nil
-		}
+		err = to.callAlone(g.life, g.cfg.Caller, &pb.KeyTicketRequest{}, &pb.KeyTicketAnswer{})
 		if took := time.Since(begun); i == 0 || took < trip {
 			trip = took
 		}
+	}
+	if err != nil {
+		return 0, nil
 	}
 	return trip, status
 }

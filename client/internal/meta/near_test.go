@@ -16,7 +16,8 @@ import (
 
 // sites is a Caller for three metaservers at their own distances. "a" leads.
 type sites struct {
-	trips map[string]time.Duration
+	trips   map[string]time.Duration
+	tickets map[string]pb.KeyTicketAnswer_Outcome
 
 	mu sync.Mutex
 	// calls has the address and the header of each call but those for the status.
@@ -29,9 +30,18 @@ type sites struct {
 func (s *sites) Call(ctx context.Context, addr, path string, _, ans rpc.Message) error {
 	time.Sleep(s.trips[addr])
 	if status, ok := ans.(*pb.ClusterStatus); ok {
+		if addr == "a" {
+			time.Sleep(50 * time.Millisecond) // Only the leader judges the risks.
+		}
 		status.AnsweredBy, status.FeatureLevel = addr, followerReadLevel
 		status.Members = []*pb.MetaMember{{Id: "a", Voter: true, Leader: true}, {Id: "b", Voter: true}, {Id: "c", Voter: true}}
 		return nil
+	}
+	if ticket, ok := ans.(*pb.KeyTicketAnswer); ok {
+		if readproof.ToSend(ctx) == nil {
+			return nil
+		}
+		ticket.Outcome = s.tickets[addr]
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,11 +111,28 @@ func TestReadsGoToTheNearestVoter(t *testing.T) {
 		s.refusals["b"] = protocol.NotLeader
 		expectCalls(t, s.request(g, lookup, lookup), "b 0.0 near", "a 0.0", "a 1.1")
 
+		time.Sleep(firstPause)
+		expectCalls(t, s.request(g, lookup), "b 0.0 near", "a 0.0")
 		clear(s.refusals)
-		time.Sleep(measureSoon)
-		s.request(g, lookup)
-		g.background.Wait()
+		time.Sleep(firstPause)
+		expectCalls(t, s.request(g, lookup), "a 0.0")
+		time.Sleep(firstPause)
 		expectCalls(t, s.request(g, lookup), "b 0.0 near")
+	})
+}
+
+// A follower may lack the file with which it opens the secrets of keys, or have a wrong clock.
+func TestOnlyTheLeaderRefuses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, g := newSites(t, 100*time.Millisecond)
+		s.tickets = map[string]pb.KeyTicketAnswer_Outcome{"a": pb.KeyTicketAnswer_GIVEN, "b": pb.KeyTicketAnswer_NO_KEY}
+		ctx := readproof.With(t.Context(), &readproof.Proof{})
+		for _, s.refusals["b"] = range []protocol.Kind{0, protocol.PreconditionFailed, protocol.Unauthorized} {
+			ans := &pb.KeyTicketAnswer{}
+			if err := g.Read(ctx, protocol.PathKeyTicket, &pb.KeyTicketRequest{}, ans); err != nil || ans.GetOutcome() != pb.KeyTicketAnswer_GIVEN {
+				t.Errorf("after %v: %v, %v", s.refusals["b"], ans, err)
+			}
+		}
 	})
 }
 

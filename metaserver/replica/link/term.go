@@ -93,6 +93,8 @@ func (t *TermConn) SendNext(timeout time.Duration) error {
 }
 
 // AwaitAnswer is Receive with a new timeout, for a response that did not come in time.
+//
+// Deprecated: use ReceiveNext.
 func (t *TermConn) AwaitAnswer(timeout time.Duration) (TermAnswer, error) {
 	if err := t.c.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return TermAnswer{}, err
