@@ -96,8 +96,8 @@ type Config struct {
 	// Marks are the watermarks that bound how full the disks may become. A zero field means the value in
 	// store.DefaultMarks.
 	Marks store.Marks
-	// NeedsAllSpace is as in store.Config.
-	NeedsAllSpace func() bool
+	// NeedsAllSpace and LendsReserve are as in store.Config.
+	NeedsAllSpace, LendsReserve func() bool
 	// ScrubWithin is the time in which every block file is verified once; 0 means
 	// scrub.DefaultWithin.
 	ScrubWithin time.Duration

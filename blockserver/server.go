@@ -140,7 +140,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	s.known.Store(&join.Servers{Client: cfg.Metaservers})
 	disks := store.Config{
 		Dirs: cfg.Data, Format: cfg.Format, RefuseEmpty: cfg.RefuseEmpty, ReadOnly: cfg.ReadOnly, Marks: cfg.Marks, Keys: cfg.Keys, Logger: cfg.Logger,
-		NeedsAllSpace: cfg.NeedsAllSpace,
+		NeedsAllSpace: cfg.NeedsAllSpace, LendsReserve: cfg.LendsReserve,
 	}
 	var issued *join.File
 	disks.Admit = func(identity protocol.ID) (err error) {

@@ -101,6 +101,7 @@ type Space struct {
 	// ReadOnly says that the file system takes no writes, for example after an error of its
 	// driver.
 	ReadOnly bool
-	// FileSystem is the same for all folders of one file system. It is 0 if the system does not report it.
+	// FileSystem is the same for all folders that share their free space, as those of one ZFS pool do.
+	// It is 0 if that is not known.
 	FileSystem uint64
 }

@@ -10,8 +10,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 
+	"github.com/ashlar/ashlar/internal/disk/device"
 	"github.com/ashlar/ashlar/internal/disk/durablefile"
 	"github.com/ashlar/ashlar/internal/disk/syncfs"
 )
@@ -28,6 +30,8 @@ type real struct {
 	// dir is the root folder, opened as a directory.
 	dir  *os.File
 	path string
+	// fileSystem is looked up once, because that reads the mount table.
+	fileSystem func() uint64
 }
 
 // OpenReal returns the real file system below dir, which must exist.
@@ -43,7 +47,7 @@ func OpenReal(dir string) (FS, error) {
 	if err != nil {
 		return nil, errors.Join(err, root.Close())
 	}
-	return &real{root: root, dir: d, path: dir}, nil
+	return &real{root: root, dir: d, path: dir, fileSystem: sync.OnceValue(func() uint64 { return device.FileSystemOf(dir) })}, nil
 }
 
 func (r *real) Create(name string) (File, error) {
@@ -154,7 +158,9 @@ func (r *real) SyncAll() error {
 func (r *real) SyncAllTells() bool { return syncfs.IsReliable(r.dir) }
 
 func (r *real) Space() (Space, error) {
-	return spaceOf(r.dir)
+	space, err := spaceOf(r.dir)
+	space.FileSystem = r.fileSystem()
+	return space, err
 }
 
 func (r *real) Lock(name string) (io.Closer, error) {

@@ -103,13 +103,7 @@ func spaceOf(dir *os.File) (Space, error) {
 	if err := runSyscall(dir, "fstatfs", func(fd int) error { return unix.Fstatfs(fd, &st) }); err != nil {
 		return Space{}, err
 	}
-	var on unix.Stat_t
-	if err := runSyscall(dir, "fstat", func(fd int) error { return unix.Fstat(fd, &on) }); err != nil {
-		return Space{}, err
-	}
-	s := spaceFromStatfs(&st)
-	s.FileSystem = uint64(on.Dev) // not f_fsid, which a copied disk has too
-	return s, nil
+	return spaceFromStatfs(&st), nil
 }
 
 // spaceFromStatfs converts the result of statfs(2). The counts are in fragments (f_frsize).

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/ashlar/ashlar/internal/disk/device"
 )
 
 // TestSpaceCountsInFragments: virtiofs reports a transfer size of 1 MiB and blocks of 4
@@ -19,20 +21,14 @@ func TestSpaceCountsInFragments(t *testing.T) {
 	}
 }
 
-// TestFileSystemIsTheDevice: a disk that was made as a copy of another one, such as those of virtual machines often are, has a
-// file system with the same id (f_fsid). But it is another device.
-func TestFileSystemIsTheDevice(t *testing.T) {
+func TestSpaceSaysWhichFoldersShareIt(t *testing.T) {
 	dir := t.TempDir()
-	var st unix.Stat_t
-	if err := unix.Stat(dir, &st); err != nil {
-		t.Fatal(err)
-	}
 	fs, err := OpenReal(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = fs.Close() }()
-	if space, err := fs.Space(); err != nil || space.FileSystem != uint64(st.Dev) {
-		t.Errorf("file system %x is on device %x: %v", space.FileSystem, st.Dev, err)
+	if space, err := fs.Space(); err != nil || space.FileSystem == 0 || space.FileSystem != device.FileSystemOf(dir) {
+		t.Errorf("the file system is %x, not %x: %v", space.FileSystem, device.FileSystemOf(dir), err)
 	}
 }

@@ -88,3 +88,22 @@ func TestBackgroundWorkOfAMoveLeavesNoSpaceForClients(t *testing.T) {
 		t.Errorf("%d%% are used", percent)
 	}
 }
+
+func TestFullDiskLendsItsReserve(t *testing.T) {
+	dir := store.Dir{Path: "disk", FS: crashfs.New(crashfs.Config{Capacity: 1 << 30}), Capacity: 1 << 20}
+	lends := false
+	f := newFiller(t, store.Config{Dirs: []store.Dir{dir}, Marks: store.DefaultMarks, LendsReserve: func() bool { return lends }}, 2000)
+	f.fillInBackground(false)
+	lends = true
+	if f.store.Disk(0).Full {
+		t.Error("clients would not try the disk")
+	}
+	f.fillInBackground(false)
+	if percent := f.store.Disk(0).Used * 100 >> 20; percent != 94 {
+		t.Errorf("%d%% are used", percent)
+	}
+	lends = false
+	if !f.store.Disk(0).Full {
+		t.Error("the reserve stays open")
+	}
+}

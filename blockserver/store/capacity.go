@@ -252,9 +252,17 @@ func (d *disk) resolvePurpose(why purpose) purpose {
 	return why
 }
 
+// findLimits is Marks.limits as they apply now.
+func (d *disk) findLimits(why purpose) (high, low uint32) {
+	if why == forClient && d.lendsReserve != nil && d.lendsReserve() {
+		return d.marks.High, d.marks.High
+	}
+	return d.marks.limits(why)
+}
+
 func (d *disk) checkMarks(why purpose, size int64, space durable.Space) error {
 	why = d.resolvePurpose(why)
-	high, low := d.marks.limits(why)
+	high, low := d.findLimits(why)
 	if err := d.checkInodes(why, space, d.marks.inodesToKeep(why, space)); err != nil {
 		return err
 	}
@@ -397,6 +405,6 @@ func (d *disk) roomFor(why purpose) uint64 {
 	if err != nil || d.marks.High == 0 {
 		return room
 	}
-	high, _ := d.marks.limits(why)
+	high, _ := d.findLimits(why)
 	return room - min(room, capacity-percentOf(capacity, high))
 }

@@ -43,8 +43,8 @@ type disk struct {
 	// share says how much of the file system belongs to this folder if capacity is 0.
 	share share
 	marks Marks
-	// needsAllSpace is Config.NeedsAllSpace.
-	needsAllSpace func() bool
+	// needsAllSpace and lendsReserve are from Config.
+	needsAllSpace, lendsReserve func() bool
 	// full is true from the time when the disk gets above its high watermark until it is below its low one. There is
 	// one value for each purpose.
 	full [purposes]atomic.Bool

@@ -49,7 +49,8 @@ func (s *Store) openDisks(cfg *Config) (err error) {
 		watcher.SetFailed(false)
 		s.disks = append(s.disks, &disk{
 			log: s.log, path: dir.Path, fs: dir.FS, openFS: cfg.OpenFolder, capacity: dir.Capacity, marks: s.marks, failed: s.failed,
-			keys: cfg.Keys, needsAllSpace: cfg.NeedsAllSpace, watcher: watcher, quarantined: map[protocol.Hash]badCopy{},
+			keys: cfg.Keys, needsAllSpace: cfg.NeedsAllSpace, lendsReserve: cfg.LendsReserve,
+			watcher: watcher, quarantined: map[protocol.Hash]badCopy{},
 			directWrites: make(chan struct{}, maxDirectWrites),
 		})
 	}

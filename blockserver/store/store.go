@@ -106,6 +106,9 @@ type Config struct {
 	// NeedsAllSpace may be nil. While it returns true, background work leaves no space for clients.
 	// A move from MinIO on a nearly full disk needs that, because it relies on erasure coding to make space.
 	NeedsAllSpace func() bool
+	// LendsReserve may be nil. While it returns true, clients' blocks are taken up to Marks.High, also by a disk that was full.
+	// That is for work which frees space, but must write first.
+	LendsReserve func() bool
 	// Journal bounds each of the two files of a disk's journal, in bytes; 0 is
 	// DefaultJournal.
 	Journal int64

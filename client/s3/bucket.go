@@ -189,8 +189,12 @@ func (q *request) headBucket() error {
 }
 
 func (q *request) deleteBucket() error {
-	if err := q.gateway.deleteBucket(q.ctx(), q.row); err != nil {
-		return q.explainUndeleted(err)
+	err := q.gateway.deleteBucket(q.ctx(), q.row)
+	if err != nil {
+		err = q.deleteMovingBucket(err)
+	}
+	if err != nil {
+		return err
 	}
 	q.response.WriteHeader(http.StatusNoContent)
 	return nil

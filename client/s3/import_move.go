@@ -46,8 +46,13 @@ func (b *bucketImport) moveName(ctx context.Context, theirs []remote.Version, ou
 		return b.check(ctx, theirs[0], err)
 	}
 	defer unlock()
-	if !isAshlars {
+	if !isAshlars && !b.Move.HasDeletions(b.place.Into, theirs[0].Name) {
 		return b.bringListedName(ctx, theirs, ours)
+	}
+	if !isAshlars {
+		if err := b.bringUndeleted(ctx, theirs[0].Name); err != nil {
+			return b.check(ctx, theirs[0], err)
+		}
 	}
 	for _, v := range theirs {
 		if v.Err == nil {
@@ -55,6 +60,18 @@ func (b *bucketImport) moveName(ctx context.Context, theirs []remote.Version, ou
 		}
 	}
 	return nil
+}
+
+// bringUndeleted imports what clients have left of a name. It counts no progress, which is measured in MinIO's versions.
+func (b *bucketImport) bringUndeleted(ctx context.Context, name string) error {
+	original, err := b.Move.Find(ctx, b.place.Into, name)
+	if original == nil {
+		return err
+	}
+	defer original.Release()
+	rest := b.Import
+	rest.Progress, rest.Problem = nil, b.report
+	return importOriginal(ctx, rest, b.place.Into, original.Object)
 }
 
 // isOverwritten reports whether a client has replaced v since the import took the lock, which an overwrite does not need.
@@ -85,24 +102,34 @@ func copyOriginal(ctx context.Context, move *moving.Move, bucket string, o minio
 			problem = errors.New(p.What)
 		}
 	}
-	b := &bucketImport{
-		Import: Import{Client: move.Client(), Move: move, Verify: verifies, Problem: note}, place: ImportPlace{Bucket: bucket, Into: bucket},
-		store: remote.Folders{Store: move.Store()}, limit: bwlimit.New(0), warned: map[string]bool{}, failed: map[string]bool{},
-	}
-	if err := b.describeMovingBucket(ctx, o); err != nil {
-		return err
-	}
-	ours, err := b.findOwnName(ctx, o.Name)
-	if err != nil {
-		return err
-	}
-	if err := b.bringListedName(ctx, remote.ListVersions(o, b.listing()), ours); err != nil || problem == nil {
+	err := importOriginal(ctx, Import{Client: move.Client(), Move: move, Verify: verifies, Problem: note}, bucket, o)
+	if err != nil || problem == nil {
 		return err
 	}
 	return protocol.Errorf(protocol.Unavailable, "%w", &protocol.Obstacle{
 		Why:  "the object is still in MinIO's files, and cannot be copied completely, which this request needs",
 		Next: "`ashlar doctor` and the server's log say why", Lasting: true, Err: problem,
 	})
+}
+
+// importOriginal needs the lock of the name.
+func importOriginal(ctx context.Context, m Import, bucket string, o miniofolder.Object) error {
+	b := &bucketImport{
+		Import: m, place: ImportPlace{Bucket: bucket, Into: bucket},
+		store: remote.Folders{Store: m.Move.Store(), Apply: m.Move.Apply},
+		limit: bwlimit.New(0), warned: map[string]bool{}, failed: map[string]bool{},
+	}
+	if err := b.describeMovingBucket(ctx, o); err != nil {
+		return err
+	}
+	if err := m.Move.DropRemoved(ctx, bucket, o); err != nil {
+		return err
+	}
+	ours, err := b.findOwnName(ctx, o.Name)
+	if err != nil {
+		return err
+	}
+	return b.bringListedName(ctx, remote.ListVersions(o, b.listing()), ours)
 }
 
 // describeMovingBucket sets what readSettings would. Versioning and object lock cannot change while a bucket moves.

@@ -89,7 +89,7 @@ func (b MovingBucket) TakeExpired(ctx context.Context, mayCopy func() bool) (nex
 		if !isCovered || o.Err != nil {
 			return
 		}
-		wait, err := b.takeIfExpired(ctx, known, o, mayCopy)
+		wait, err := b.takeIfExpired(ctx, known, b.Move.Apply(b.Name, o), mayCopy)
 		if next = min(next, wait); failure == nil {
 			failure = err
 		}

@@ -180,6 +180,7 @@ func (m *pageMerger) addName(name string) error {
 
 // addTheirs adds Ashlar's entries before o, and then o or its common prefix.
 func (m *pageMerger) addTheirs(o miniofolder.Object) error {
+	o = m.view.Apply(o)
 	if !o.Exists() {
 		return nil
 	}
@@ -217,8 +218,8 @@ func (m *pageMerger) addVersions(o miniofolder.Object) error {
 		versions = []miniofolder.Version{{Bucket: m.bucket, Name: o.Name, ID: protocol.NullVersionID}}
 	}
 	latest := len(versions) - 1
-	if i := slices.IndexFunc(versions, func(v miniofolder.Version) bool { return v.ID == m.afterID }); i >= 0 && o.Name == m.after {
-		versions = versions[:i]
+	if o.Name == m.after {
+		versions = listOlder(versions, o.Removed, m.afterID)
 	}
 	for i, v := range slices.Backward(versions) {
 		listed, _ := translateListed(v, client.Object{}) // The name, size and date are there anyway, and a read reports the error.
@@ -228,6 +229,19 @@ func (m *pageMerger) addVersions(o miniofolder.Object) error {
 		}
 	}
 	return nil
+}
+
+// listOlder returns the versions before the one with id, which the client may have deleted since the last page.
+func listOlder(versions, removed []miniofolder.Version, id string) []miniofolder.Version {
+	hasID := func(v miniofolder.Version) bool { return v.ID == id }
+	end := slices.IndexFunc(versions, hasID)
+	if at := slices.IndexFunc(removed, hasID); end < 0 && at >= 0 {
+		end = slices.IndexFunc(versions, func(v miniofolder.Version) bool { return v.Modified.After(removed[at].Modified) })
+	}
+	if end < 0 {
+		return versions
+	}
+	return versions[:end]
 }
 
 func (m *pageMerger) addOursBefore(key string) (err error) {

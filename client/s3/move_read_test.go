@@ -74,11 +74,12 @@ func (u *unmoved) copy(bucket, prefix string) {
 func (u *unmoved) pass(bucket, name string) {
 	u.t.Helper()
 	u.noError(u.move.Pass(u.ctx(), moving.Position{Bucket: bucket, Name: name}))
-	u.noError(u.move.AwaitReaders(u.ctx()))
+	u.noError(u.move.AwaitViews(u.ctx()))
+	read := u.move.ListRead()
 	for _, v := range u.seen {
 		isAshlars, err := u.move.IsAshlars(u.ctx(), v.Bucket, v.Name)
 		u.noError(err)
-		if isAshlars {
+		if isAshlars && !slices.Contains(read, v.Bucket+"/"+v.Name) {
 			o, _ := u.move.Store().Object(u.ctx(), v.Bucket, v.Name) // It may be gone already.
 			for _, path := range o.Files() {
 				u.noError(os.Remove(path))

@@ -60,12 +60,16 @@ func (q *request) describeChanged() (context.Context, error) {
 	return forDelegate(q.ctx(), d), err
 }
 
+func (q *request) findCurrentRow(ctx context.Context) (client.Bucket, error) {
+	if q.recalled {
+		return q.gateway.findBucket(asGateway(ctx), q.bucket)
+	}
+	return q.row, nil
+}
+
 // maySkipCopy reports whether an unconditional request can replace or delete found without it being in Ashlar.
 func (q *request) maySkipCopy(ctx context.Context, found *unmovedVersion, deletes bool) (bool, error) {
-	row, err := q.row, error(nil)
-	if q.recalled {
-		row, err = q.gateway.findBucket(asGateway(ctx), q.bucket)
-	}
+	row, err := q.findCurrentRow(ctx)
 	isKept := hasVersioning(row) || row.TrashKeep > 0
 	sendsEvent := deletes && row.FeedKeep > 0
 	if err != nil || isKept || sendsEvent {
@@ -107,29 +111,48 @@ func (q *request) takeOverwritten() error {
 
 func (q *request) endWrite() { q.gateway.cfg.Move.EndOverwrite(q.bucket, q.name) }
 
-// takeDeleted takes a name that the request deletes. If nothing remains of the object, not even an event, the mark alone deletes
-// it. That needs no space for blocks, and works for an object that cannot be read.
-func (q *request) takeDeleted(ctx context.Context, d client.Deletion, hasCondition bool) error {
+// takeDeleted takes a name that the request deletes, unless a mark can do the whole deletion. Then it returns the outcome. If
+// nothing remains of the object, not even an event, taking the name deletes it. Both need no space for blocks, and work for an
+// object that cannot be read.
+func (q *request) takeDeleted(ctx context.Context, d client.Deletion, hasCondition bool) (*client.Deleted, error) {
 	found, err := q.authorizeTake(ctx, q.bucket, d.Name, d.VersionID)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if found != nil && !hasCondition {
 		if skips, err := q.maySkipCopy(ctx, found, true); err != nil {
-			return err
+			return nil, err
 		} else if skips {
-			return explainUnreadable(q.gateway.cfg.Move.Adopt(ctx, q.bucket, d.Name))
+			return nil, explainUnreadable(q.gateway.cfg.Move.Adopt(ctx, q.bucket, d.Name))
+		}
+		if done, err := q.deleteByMark(ctx, d, found); done != nil || err != nil {
+			return done, explainUnreadable(err)
 		}
 	}
-	return q.copyAndTake(ctx, q.bucket, d.Name)
+	return nil, q.copyAndTake(ctx, q.bucket, d.Name)
 }
 
-// takeAllDeleted returns the objects whose names it has taken, and calls fail for the others.
-func (q *request) takeAllDeleted(objects []wantedObject, fail func(wantedObject, error)) (taken []wantedObject) {
+// deleteByMark returns nil if the metaservers must delete, because they keep the object, send an event, or judge a lock.
+func (q *request) deleteByMark(ctx context.Context, d client.Deletion, found *unmovedVersion) (*client.Deleted, error) {
+	row, err := q.findCurrentRow(ctx)
+	if err != nil {
+		return nil, err
+	}
+	header := found.stored.Header
+	hasLock := header.Get("X-Amz-Object-Lock-Mode") != "" || header.Get("X-Amz-Object-Lock-Legal-Hold") == "ON"
+	mayBeLocked := hasLock && d.VersionID != ""
+	if !hasVersioning(row) || row.TrashKeep > 0 || row.FeedKeep > 0 || mayBeLocked {
+		return nil, nil
+	}
+	return q.gateway.cfg.Move.Delete(ctx, q.bucket, d, row.Versioning != client.VersioningEnabled)
+}
+
+// takeAllDeleted returns the objects whose names it has taken, and reports the outcome of each other one.
+func (q *request) takeAllDeleted(objects []wantedObject, report func(wantedObject, client.Deleted)) (taken []wantedObject) {
 	if q.gateway.cfg.Move == nil {
 		return objects
 	}
-	failures := make([]error, len(objects))
+	outcomes := make([]*client.Deleted, len(objects))
 	var takes errgroup.Group
 	takes.SetLimit(maxLookups)
 	for i, o := range objects {
@@ -137,16 +160,18 @@ func (q *request) takeAllDeleted(objects []wantedObject, fail func(wantedObject,
 			d := client.Deletion{Name: o.Key, VersionID: idIn(q.row, o.VersionId)}
 			ctx, err := q.serving(access.Request{Action: access.DeleteObject, Bucket: q.bucket, Name: d.Name, VersionID: d.VersionID}, o.facts()...)
 			if err == nil {
-				err = q.takeDeleted(ctx, d, o.hasCondition())
+				outcomes[i], err = q.takeDeleted(ctx, d, o.hasCondition())
 			}
-			failures[i] = err
+			if err != nil {
+				outcomes[i] = &client.Deleted{Err: err}
+			}
 			return nil
 		})
 	}
 	_ = takes.Wait() // Each name has its own outcome.
 	for i, o := range objects {
-		if failures[i] != nil {
-			fail(o, failures[i])
+		if outcomes[i] != nil {
+			report(o, *outcomes[i])
 		} else {
 			taken = append(taken, o)
 		}
@@ -154,16 +179,20 @@ func (q *request) takeAllDeleted(objects []wantedObject, fail func(wantedObject,
 	return taken
 }
 
-// explainUndeleted responds as after the move if a moving bucket cannot be deleted anyway.
-func (q *request) explainUndeleted(err error) error {
-	view := q.gateway.cfg.Move.View(q.bucket)
-	defer view.Close()
-	if view == nil || !movemark.IsRefusal(err) {
-		return err
+// deleteMovingBucket is for a deletion that the metaservers have refused. An empty bucket does not wait for the move's cursor.
+func (q *request) deleteMovingBucket(refusal error) error {
+	if !q.gateway.cfg.Move.IsMoving(q.bucket) || !movemark.IsRefusal(refusal) {
+		return refusal
 	}
+	view := q.gateway.cfg.Move.View(q.bucket)
 	first := pageQuery{bucket: q.bucket, listQuery: listQuery{limit: 1}, withVersions: true}
-	if name, _ := q.gateway.findFirstMoving(asGateway(q.ctx()), view, first); name != "" {
+	name, err := q.gateway.findFirstMoving(asGateway(q.ctx()), view, first)
+	view.Close()
+	if name != "" {
 		return refuse("BucketNotEmpty", "the bucket still has objects; delete them first")
 	}
-	return err
+	if err != nil || q.gateway.cfg.Move.FinishEarly(q.ctx(), q.bucket) != nil {
+		return refusal
+	}
+	return q.gateway.deleteBucket(q.ctx(), q.row)
 }

@@ -260,7 +260,8 @@ var moveStories = []struct {
 	{"plain/headers", []moveStep{multipartStep}},
 	{"versioned/a", []moveStep{putStep}},
 	{"versioned/a", []moveStep{sendStep("DELETE", "?versionId="+versionOfFixture, ""), batchDeleteStep}},
-	{"suspended/a", []moveStep{deleteStep}},
+	{"versioned/a", []moveStep{deleteStep, putStep}},
+	{"suspended/a", []moveStep{deleteStep, sendStep("DELETE", "?versionId=null", ""), deleteStep}},
 	{"locked/held", []moveStep{sendStep("PUT", "?legal-hold", "<LegalHold><Status>OFF</Status></LegalHold>")}},
 }
 
@@ -492,7 +493,7 @@ func (b *moveBed) hasBody(got reply, want string) {
 	}
 }
 
-func TestFreeingWaitsForReaders(t *testing.T) {
+func TestFreeingLearnsOfReaders(t *testing.T) {
 	b := newMoveBed(t, func(*moveBed) {})
 	ctx := t.Context()
 	ended, cancel := context.WithCancel(ctx)
@@ -507,13 +508,16 @@ func TestFreeingWaitsForReaders(t *testing.T) {
 	if err := b.move.Pass(ended, moving.Position{Bucket: "plain", Name: "large"}); err == nil || view.IsAshlars("headers") || view.IsAshlars("large") {
 		t.Errorf("a view has changed, or was not awaited: %v", err)
 	}
-	for _, release := range []func(){view.Close, read.Release} {
-		if err := b.move.AwaitReaders(ended); !errors.Is(err, context.Canceled) {
-			t.Errorf("a reader is not awaited: %v", err)
-		}
-		release()
+	if err := b.move.AwaitViews(ended); !errors.Is(err, context.Canceled) {
+		t.Errorf("a view is not awaited: %v", err)
 	}
-	b.succeed(b.move.AwaitReaders(ended))
+	view.Close()
+	b.succeed(b.move.AwaitViews(ended))
+	before := b.move.ListRead()
+	read.Release()
+	if after := b.move.ListRead(); !slices.Equal(before, []string{"plain/large", "versioned/a"}) || !slices.Equal(after, before[1:]) {
+		t.Errorf("%s are read, and then %s", before, after)
+	}
 	if err := b.move.Finish(ctx, "plain"); !errors.Is(err, client.ErrPreconditionFailed) {
 		t.Errorf("finishing half a bucket: %v", err)
 	}

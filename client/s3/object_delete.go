@@ -75,8 +75,13 @@ func (q *request) deleteObject() error {
 	if err := q.beginDelete(); err != nil {
 		return err
 	}
-	if err := q.takeDeleted(q.ctx(), client.Deletion{Name: q.name, VersionID: q.wantedID()}, hasAnyCondition(q.http.Header)); err != nil {
+	marked, err := q.takeDeleted(q.ctx(), client.Deletion{Name: q.name, VersionID: q.wantedID()}, hasAnyCondition(q.http.Header))
+	if err != nil {
 		return err
+	}
+	if marked != nil {
+		q.respondDeleted(*marked)
+		return nil
 	}
 	condition, err := q.readWriteCondition()
 	if err != nil {
@@ -100,14 +105,18 @@ func (q *request) deleteObject() error {
 	if err := q.forgetObjects(q.name); err != nil {
 		return err
 	}
-	if id := cmp.Or(done[0].VersionID, q.wantedID()); id != "" {
+	q.respondDeleted(done[0])
+	return nil
+}
+
+func (q *request) respondDeleted(done client.Deleted) {
+	if id := cmp.Or(done.VersionID, q.wantedID()); id != "" {
 		q.response.Header().Set(versionHeader, id)
 	}
-	if done[0].DeleteMarker {
+	if done.DeleteMarker {
 		q.response.Header().Set(markerHeader, "true")
 	}
 	q.response.WriteHeader(http.StatusNoContent)
-	return nil
 }
 
 type deleteRequest struct {
@@ -229,13 +238,16 @@ func (q *request) deleteObjects() error {
 	if err := q.beginDeletes(names); err != nil {
 		return err
 	}
-	allowed = q.takeAllDeleted(allowed, fail)
-	for i, done := range q.deleteInBatches(allowed) {
-		if o := allowed[i]; done.Err != nil && !errors.Is(done.Err, client.ErrNotFound) {
+	report := func(o wantedObject, done client.Deleted) {
+		if done.Err != nil && !errors.Is(done.Err, client.ErrNotFound) {
 			fail(o, done.Err)
 		} else if !wanted.Quiet {
 			out.Deleted = append(out.Deleted, describeDeleted(o, done))
 		}
+	}
+	allowed = q.takeAllDeleted(allowed, report)
+	for i, done := range q.deleteInBatches(allowed) {
+		report(allowed[i], done)
 	}
 	if err := q.forgetObjects(names...); err != nil {
 		return err

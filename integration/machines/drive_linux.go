@@ -39,6 +39,8 @@ type Drive struct {
 	// fuse is nil if the drive cannot hang.
 	fuse  *exec.Cmd
 	isXFS bool
+	// isPool means btrfs.
+	isPool bool
 }
 
 // MissingDrives returns why NewDrive fails on this system, or nil.
@@ -61,6 +63,20 @@ func NewQuickDrive(dir string, size int64) (*Drive, error) {
 // NewXFSDrive is NewQuickDrive with XFS, which cannot TurnReadOnly.
 func NewXFSDrive(dir string, size int64) (*Drive, error) {
 	return newDrive(&Drive{Dir: dir, isXFS: true}, size, false)
+}
+
+// NewPool is NewQuickDrive with btrfs, whose subvolumes share their space as the data sets of a ZFS pool do. It cannot fail.
+func NewPool(dir string, size int64) (*Drive, error) {
+	return newDrive(&Drive{Dir: dir, isPool: true}, size, false)
+}
+
+// AddSubvolume shows a new subvolume of a pool at dir.
+func (d *Drive) AddSubvolume(dir string) (*Drive, error) {
+	subvolume := filepath.Join(d.Dir, filepath.Base(dir))
+	if err := runCommand("btrfs -q subvolume create " + subvolume); err != nil {
+		return nil, err
+	}
+	return BindDrive(dir, subvolume)
 }
 
 // BindDrive creates dir and shows there the file system that is mounted at source. The drive cannot fail.
@@ -89,7 +105,12 @@ func (d *Drive) format(size int64, canHang bool) error {
 	if d.isXFS {
 		mkfs = fmt.Sprintf("mkfs.xfs -q -d file,size=%d,name=%s/image", size, stored)
 	}
-	err := errors.Join(os.MkdirAll(d.Dir, 0o700), os.Mkdir(stored, 0o700), os.Mkdir(served, 0o700), runCommand(mkfs))
+	err := errors.Join(os.MkdirAll(d.Dir, 0o700), os.Mkdir(stored, 0o700), os.Mkdir(served, 0o700))
+	if d.isPool {
+		mkfs = "mkfs.btrfs -q -m single " + stored + "/image"
+		err = errors.Join(err, runCommand(fmt.Sprintf("truncate -s %d %s/image", size, stored)))
+	}
+	err = errors.Join(err, runCommand(mkfs))
 	if err != nil {
 		return err
 	}
@@ -127,6 +148,9 @@ func (d *Drive) serve(stored, served string) (err error) {
 
 // Mount mounts the drive at Dir.
 func (d *Drive) Mount() error {
+	if d.isPool {
+		return runCommand("mount -t btrfs -o noatime " + d.device.Name() + " " + d.Dir)
+	}
 	if d.isXFS {
 		return runCommand("mount -t xfs -o noatime " + d.device.Name() + " " + d.Dir)
 	}

@@ -181,7 +181,9 @@ func (h *history) resumeUntil(limit string) {
 
 func (h *history) awaitLimit() {
 	p := h.awaitState(paused)
-	if p.Last != h.limit || p.Versions >= p.TotalVersions || !p.Freeing {
+	// The cursor does not meet the names that were freed ahead of it.
+	isMissed := func(path string) bool { return path > p.Last && path <= h.limit && !slices.Contains(h.changed, path) }
+	if p.Last > h.limit || slices.ContainsFunc(h.originals, isMissed) || p.Versions >= p.TotalVersions || !p.Freeing {
 		h.t.Fatalf("the move was not held at %s: %s", h.limit, p.text)
 	}
 }

@@ -117,6 +117,9 @@ type Config struct {
 	// ReadOnly opens an existing folder without writing to it. Such a replica takes no part in its group, and Open fails
 	// unless ViewAlone works.
 	ReadOnly bool
+	// LendsReserve may be nil. While it returns true, new objects may take half of the reserve of free space. That is for
+	// work which frees space, but must write first.
+	LendsReserve func() bool
 
 	// OnFatal is called once, on a goroutine of its own, when this replica has stopped
 	// responding permanently. The reason is a failed write or sync, or a state that differs

@@ -5,10 +5,12 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/minio/movemark"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -59,6 +61,8 @@ type space struct {
 	total, free, inodes, freeInodes uint64
 	// privileged is how many bytes beyond free this process may write, because it runs as root.
 	privileged uint64
+	// lent is the part of the reserve that new objects may take (Config.LendsReserve).
+	lent uint64
 }
 
 func (s space) reserve() uint64 { return min(s.total/reserveShare, mostReserve) }
@@ -74,11 +78,11 @@ func compactionReserve(total uint64) uint64 {
 // space than its threshold, so that a disk at a threshold does not flap.
 func (s space) level(before link.Plenty) link.Plenty {
 	worst := link.Enough
-	for _, of := range []struct{ free, reserve uint64 }{
-		{s.free, s.reserve()},
-		{s.freeInodes, min(s.inodes/reserveShare, reserveInodes)},
+	for _, of := range []struct{ free, reserve, lent uint64 }{
+		{s.free, s.reserve(), s.lent},
+		{s.freeInodes, min(s.inodes/reserveShare, reserveInodes), 0},
 	} {
-		short, none := of.reserve, of.reserve/noneShare
+		short, none := of.reserve-of.lent, of.reserve/noneShare
 		if before >= link.Short {
 			short += short / noneShare
 		}
@@ -202,6 +206,9 @@ func (r *Replica) watchRoom() {
 		s, err := r.cfg.space(r.cfg.Dir)
 		if err != nil || s.total == 0 {
 			return
+		}
+		if r.cfg.LendsReserve != nil && r.cfg.LendsReserve() {
+			s.lent = s.reserve() / 2
 		}
 		r.updateRoom(s)
 		r.removeKeptTables()
@@ -353,7 +360,9 @@ func (r *Replica) makeRoom(s space) {
 // isGrowing reports whether a command adds data that only a user can delete, or prepares for that.
 func isGrowing(cmd *record.Command) bool {
 	switch cmd.GetBody().(type) {
-	case *record.Command_Commit, *record.Command_CreateUpload, *record.Command_AppendUpload, *record.Command_CopyPage,
+	case *record.Command_Commit:
+		return !isRecordOfMove(cmd)
+	case *record.Command_CreateUpload, *record.Command_AppendUpload, *record.Command_CopyPage,
 		*record.Command_CopyPrefix, *record.Command_CopyPrefixStep:
 		return true
 	case *record.Command_Hold:
@@ -361,6 +370,13 @@ func isGrowing(cmd *record.Command) bool {
 	default:
 		return false
 	}
+}
+
+// isRecordOfMove reports whether a command stores one of the small objects with which a move from MinIO notes a client's delete,
+// or commits the freeing of MinIO's files. A full disk must accept those, or nothing could make space.
+func isRecordOfMove(cmd *record.Command) bool {
+	c := cmd.GetCommit()
+	return c.GetBucket() == protocol.GatewayBucket && strings.HasPrefix(c.GetName(), movemark.RecordPrefix)
 }
 
 // isHoldOfRead reports whether a command protects a running read from garbage collection. A full disk must accept it,
@@ -374,7 +390,7 @@ func isDeleting(cmd *record.Command) bool {
 		*record.Command_AbortUpload, *record.Command_EmptyTrash, *record.Command_DeleteSnapshot, *record.Command_DeleteBucket:
 		return true
 	default:
-		return false
+		return isRecordOfMove(cmd)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/minio/movemark"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -35,6 +36,8 @@ func TestLevel(t *testing.T) {
 		{"a large disk, short", space{total: 4000 * gib, free: gib / 4}, link.Enough, link.Short},
 		{"at the mark, from below", space{total: 160 * mib, free: 33 * mib}, link.Short, link.Short},
 		{"above it, from below", space{total: 160 * mib, free: 40 * mib}, link.Short, link.Enough},
+		{"half of the reserve is lent", space{total: 160 * mib, free: 20 * mib, lent: 16 * mib}, link.Short, link.Enough},
+		{"the lent half is used", space{total: 160 * mib, free: 15 * mib, lent: 16 * mib}, link.Enough, link.Short},
 		{"few inodes", space{total: gib, free: gib, inodes: 600, freeInodes: 100}, link.Enough, link.Short},
 		{"no inode", space{total: gib, free: gib, inodes: 600}, link.Enough, link.None},
 		{"many inodes", space{total: gib, free: gib, inodes: 1 << 20, freeInodes: 2000}, link.Enough, link.Enough},
@@ -131,6 +134,11 @@ func TestDeletesWhileAllDisksAreFull(t *testing.T) {
 		wait.Until(t, m.name+" knows that it is needed", func() bool { return m.watcher.room.now.Load().needed })
 	}
 	g.awaitFull(g.leader())
+	mark := putCommand(movemark.RecordPrefix+"marks/a", "")
+	mark.GetCommit().Bucket = protocol.GatewayBucket
+	if _, err := g.leader().Propose(testContext(t), mark); err != nil {
+		t.Errorf("a delete during a move from MinIO: %v", err)
+	}
 	for range 3 {
 		for range thriftyLogs {
 			if r, err := g.leader().Propose(testContext(t), deleteCommand("new")); err != nil || r.Kind != 0 {

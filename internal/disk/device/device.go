@@ -13,8 +13,8 @@ func Of(folder string) uint64 {
 	return numberOf(disk)
 }
 
-// FileSystemOf is like Of, but its result is equal only for folders that share free space, which partitions of one
-// drive do not.
+// FileSystemOf returns a number that is equal for the folders that share their free space: those of one file system, the
+// subvolumes of one btrfs, and the data sets of one ZFS pool. Partitions of one drive do not. It is 0 if that is not known.
 func FileSystemOf(folder string) uint64 {
 	_, fileSystem := namesOf(folder)
 	return numberOf(fileSystem)

@@ -18,10 +18,3 @@ func isOnOwnDevice(dir string) (bool, error) {
 	}
 	return here.Dev != above.Dev || here.Ino == above.Ino, nil
 }
-
-// Device returns a number that all folders of one file system share.
-func Device(dir string) (uint64, error) {
-	var st unix.Stat_t
-	err := unix.Stat(dir, &st)
-	return uint64(st.Dev), err
-}

@@ -25,6 +25,8 @@ type Object struct {
 	// Outvoted means that a minority of the drives, or another pool, has other versions, which MinIO does not show either.
 	// If there are only such versions, Objects lists the name with neither Versions nor Err.
 	Outvoted bool
+	// Removed has the versions that After has taken out of Versions.
+	Removed []Version
 
 	metaFiles []string
 }
@@ -87,9 +89,9 @@ func (s *stored) partPath(d drive, p storedPart) string {
 // Exists reports whether MinIO's clients have, or may have, seen the object.
 func (o Object) Exists() bool { return o.Err != nil || len(o.Versions) > 0 }
 
-// Files returns the files that hold the object on all drives: first the content of Versions, then the metadata.
+// Files returns the files that hold the object on all drives: first the content of all versions, then the metadata.
 func (o Object) Files() (paths []string) {
-	for _, v := range o.Versions {
+	for _, v := range slices.Concat(o.Versions, o.Removed) {
 		for _, d := range v.stored.drives {
 			for _, p := range v.stored.parts {
 				if d.folder != "" {

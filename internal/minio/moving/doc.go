@@ -4,9 +4,9 @@
 // A name, with all its versions, is Ashlar's if MinIO lacks it, if the move's cursor has passed it, or if it is marked as
 // taken. Otherwise it is MinIO's, and so is an exception that the cursor has left behind ([Move.Keep]).
 //
-// Reads ask [Move.Find], and listings a [View]. A change first calls [Move.Take], which copies the name, or one of the two
-// methods that need no copy: [Move.Adopt] and [Move.BeginOverwrite]. The background copy calls [Move.Lock] for each name, and
-// [Move.Pass] for each batch.
+// Reads ask [Move.Find], and listings a [View]. A change first calls [Move.Take], which copies the name, or one of the
+// methods that need no copy: [Move.Adopt], [Move.BeginOverwrite] and [Move.Delete]. The background copy calls [Move.Lock] for each
+// name, and [Move.Pass] for each batch.
 //
 // One process has the Move, and the metaservers keep all others from the buckets that are moving (package movemark).
 //

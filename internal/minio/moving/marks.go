@@ -1,6 +1,7 @@
 package moving
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -26,6 +27,8 @@ const (
 	// maxMarkBytes bounds the memory of the marks, which is enough for about two million.
 	maxMarkBytes = 256 << 20
 	markOverhead = 80
+	// deletionOverhead is what each deletion adds to the marks of its name.
+	deletionOverhead = 160
 	// maxLookups is how many interrupted overwrites Open checks at once.
 	maxLookups = 32
 )
@@ -39,11 +42,15 @@ const (
 	overwritten
 	// taken gives the name to Ashlar.
 	taken
+	// deleted stands for the marks of single deletions (delete.go).
+	deleted
+
+	anyKind = kept | overwritten | taken | deleted
 )
 
-// kinds is in the order of removal: without the other two, kept would give the name back to MinIO.
+// kinds is in the order of removal: without the others, kept would give the name back to MinIO.
 var (
-	kinds     = []kind{kept, overwritten, taken}
+	kinds     = []kind{kept, deleted, overwritten, taken}
 	kindNames = map[kind]string{kept: movemark.Kept, overwritten: movemark.Overwritten, taken: movemark.Taken}
 )
 
@@ -59,9 +66,13 @@ type bucket struct {
 	marks map[string]mark
 	// kept has the names with that mark, sorted. Views share it, so its elements never change.
 	kept []string
+	// deletions has those of each name with the mark deleted, oldest first.
+	deletions map[string][]deletion
 }
 
-func newBucket(name string) *bucket { return &bucket{name: name, marks: map[string]mark{}} }
+func newBucket(name string) *bucket {
+	return &bucket{name: name, marks: map[string]mark{}, deletions: map[string][]deletion{}}
+}
 
 // isAshlars applies the rule as it was at a step, when the cursor was at passed. It does not know which names MinIO lacks.
 func (b *bucket) isAshlars(name string, passed Position, step uint64) bool {
@@ -77,7 +88,20 @@ func (m *Move) isAshlars(b *bucket, name string) bool {
 	return m.buckets[b.name] != b || b.isAshlars(name, m.passed, m.step)
 }
 
-func sizeOfMark(name string) int { return len(name) + markOverhead }
+func (b *bucket) sizeOfMarks(name string) int {
+	return len(name) + markOverhead + len(b.deletions[name])*deletionOverhead
+}
+
+// nameMarks returns the objects that hold a name's marks of one kind.
+func (b *bucket) nameMarks(name string, k kind) (objects []string) {
+	if k != deleted {
+		return []string{nameMark(b.name, name, k)}
+	}
+	for _, d := range b.deletions[name] {
+		objects = append(objects, d.nameMark(b.name, name))
+	}
+	return objects
+}
 
 func nameMark(bucket, name string, k kind) string {
 	return movemark.NameMark(bucket, name, kindNames[k])
@@ -93,7 +117,7 @@ func (m *Move) noteMark(b *bucket, name string, k kind, gives bool) {
 	entry, isKnown := b.marks[name]
 	if !isKnown {
 		name = strings.Clone(name) // It may be a part of a request.
-		m.markBytes += sizeOfMark(name)
+		m.markBytes += b.sizeOfMarks(name)
 	}
 	if at, isListed := slices.BinarySearch(b.kept, name); k == kept && !isListed {
 		if at < len(b.kept) {
@@ -133,8 +157,11 @@ func (m *Move) HasSpareMarks() bool {
 
 func (m *Move) storeMark(ctx context.Context, bucket, name string, k kind) error {
 	metadata := map[string]string{nameKey: base64.RawStdEncoding.EncodeToString([]byte(name))}
-	_, err := m.client.Put(context.WithoutCancel(ctx), protocol.GatewayBucket, nameMark(bucket, name, k), strings.NewReader(""),
-		client.WithUserMetadata(metadata))
+	return m.putMark(ctx, nameMark(bucket, name, k), metadata)
+}
+
+func (m *Move) putMark(ctx context.Context, object string, metadata map[string]string) error {
+	_, err := m.client.Put(context.WithoutCancel(ctx), protocol.GatewayBucket, object, strings.NewReader(""), client.WithUserMetadata(metadata))
 	return err
 }
 
@@ -151,7 +178,9 @@ func (m *Move) loadMarks(ctx context.Context) error {
 		}
 		name, _ := base64.RawStdEncoding.DecodeString(e.UserMetadata[nameKey])
 		at := slices.IndexFunc(kinds, func(k kind) bool { return nameMark(bucket, string(name), k) == e.Name })
-		switch {
+		switch d := parseDeletion(e.UserMetadata[deletionKey]); {
+		case at < 0 && d.nameMark(bucket, string(name)) == e.Name:
+			m.noteDeletion(b, string(name), d)
 		case at < 0:
 			return protocol.Errorf(protocol.Unsupported, "%s/%s is no mark of this release; use the release that has begun the move from MinIO",
 				protocol.GatewayBucket, e.Name)
@@ -205,7 +234,7 @@ func (m *Move) removePassedMarks(ctx context.Context) error {
 			names = append(names, Position{b.name, name})
 			for _, k := range kinds {
 				if entry.kinds&k != 0 {
-					objects[k] = append(objects[k], nameMark(b.name, name, k))
+					objects[k] = append(objects[k], b.nameMarks(name, k)...)
 				}
 			}
 		}
@@ -222,7 +251,7 @@ func (m *Move) removePassedMarks(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := m.awaitHolds(ctx, (*hold).isView); err != nil { // An older view still needs the marks in memory.
+	if err := m.AwaitViews(ctx); err != nil { // An older view still needs the marks in memory.
 		return err
 	}
 	m.forgetMarks(names)
@@ -241,8 +270,9 @@ func (m *Move) forgetMarks(names []Position) {
 		if b.marks[p.Name].kinds&kept != 0 {
 			hadKept[b] = true
 		}
+		m.markBytes -= b.sizeOfMarks(p.Name)
 		delete(b.marks, p.Name)
-		m.markBytes -= sizeOfMark(p.Name)
+		delete(b.deletions, p.Name)
 	}
 	for b := range hadKept {
 		b.kept = slices.DeleteFunc(slices.Clone(b.kept), func(name string) bool { return b.marks[name].kinds&kept == 0 })
@@ -275,4 +305,35 @@ func (m *Move) removeAllMarks(ctx context.Context, bucket string) error {
 		}
 	}
 	return m.deleteMarks(ctx, objects)
+}
+
+// IsTaken reports whether a mark gives the name to Ashlar. Then a client has deleted or replaced each version without a copy.
+func (m *Move) IsTaken(bucket, name string) bool {
+	b := m.findBucket(bucket)
+	if b == nil {
+		return false
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return b.marks[name].since != 0
+}
+
+// ListChanged returns the sorted names ahead of the cursor that clients have changed since an earlier call has returned step.
+// They are taken, or have deletions.
+func (m *Move) ListChanged(step uint64) (names []Position, now uint64) {
+	m.mu.Lock()
+	for _, b := range m.buckets {
+		for name, entry := range b.marks {
+			isChanged := entry.since > step || slices.ContainsFunc(b.deletions[name], func(d deletion) bool { return d.step > step })
+			if isChanged && !m.passed.hasPassed(b.name, name) {
+				names = append(names, Position{b.name, name})
+			}
+		}
+	}
+	now = m.step
+	m.mu.Unlock()
+	slices.SortFunc(names, func(x, y Position) int {
+		return cmp.Or(strings.Compare(x.Bucket, y.Bucket), strings.Compare(x.Name, y.Name))
+	})
+	return names, now
 }

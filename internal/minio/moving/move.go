@@ -31,6 +31,8 @@ type Config struct {
 	Store *miniofolder.Store
 	// Passed is the cursor in the move's record.
 	Passed Position
+	// FinishEarly may be nil. It calls Move.Finish for a bucket that the cursor has not reached.
+	FinishEarly func(ctx context.Context, bucket string) error
 }
 
 // Move is safe for concurrent use. A nil Move has no moving bucket, and only Begin needs another.
@@ -40,6 +42,10 @@ type Move struct {
 	// copying has an element for each name that is copied for a client.
 	copying chan struct{}
 	fence   fence
+	// finishEarly is from Config.
+	finishEarly func(ctx context.Context, bucket string) error
+	// hasDeletionLevel caches that the cluster has reached deletionLevel.
+	hasDeletionLevel atomic.Bool
 
 	mu     sync.Mutex
 	passed Position
@@ -56,7 +62,7 @@ type Move struct {
 // Open loads which buckets are moving, and their marks.
 func Open(ctx context.Context, cfg Config) (*Move, error) {
 	m := &Move{
-		client: cfg.Client, passed: cfg.Passed, copying: make(chan struct{}, maxTakes),
+		client: cfg.Client, passed: cfg.Passed, copying: make(chan struct{}, maxTakes), finishEarly: cfg.FinishEarly,
 		buckets: map[string]*bucket{}, locks: map[Position]chan struct{}{}, holds: map[*hold]bool{},
 		fence: fence{client: cfg.Client, doubts: map[Position]bool{}},
 	}
@@ -216,7 +222,7 @@ func (m *Move) Finish(ctx context.Context, bucket string) error {
 		m.mu.Lock()
 		delete(m.buckets, bucket)
 		for name := range b.marks {
-			m.markBytes -= sizeOfMark(name)
+			m.markBytes -= b.sizeOfMarks(name)
 		}
 		m.step++
 		m.mu.Unlock()
@@ -225,6 +231,14 @@ func (m *Move) Finish(ctx context.Context, bucket string) error {
 		return err
 	}
 	return m.removeAllMarks(ctx, bucket)
+}
+
+// FinishEarly ends the move of a bucket in which MinIO owns no name any more, so that a client can delete it.
+func (m *Move) FinishEarly(ctx context.Context, bucket string) error {
+	if m.finishEarly == nil {
+		return movemark.Refuse(bucket, "it cannot be deleted")
+	}
+	return m.finishEarly(ctx, bucket)
 }
 
 func (m *Move) checkPassed(ctx context.Context, bucket string) error {

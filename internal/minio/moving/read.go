@@ -39,12 +39,12 @@ func (h *hold) end() {
 	}
 }
 
-// awaitHolds waits for those that began before the last change of ownership, and that matter. It calls matters with mu.
-func (m *Move) awaitHolds(ctx context.Context, matters func(*hold) bool) error {
+// AwaitViews returns when no listing takes a name for MinIO's that is Ashlar's now. No view waits for its client.
+func (m *Move) AwaitViews(ctx context.Context) error {
 	var older []*hold
 	m.mu.Lock()
 	for h := range m.holds {
-		if h.step < m.step && matters(h) {
+		if h.step < m.step && h.isView() {
 			older = append(older, h)
 		}
 	}
@@ -59,14 +59,20 @@ func (m *Move) awaitHolds(ctx context.Context, matters func(*hold) bool) error {
 	return nil
 }
 
-// AwaitReaders returns when nobody reads MinIO's files of the names that the cursor has given to Ashlar.
-func (m *Move) AwaitReaders(ctx context.Context) error {
+// ListRead returns the BUCKET/NAME of the originals that are being read. A name that is Ashlar's gets no new reader.
+func (m *Move) ListRead() (names []string) {
 	if m == nil {
 		return nil
 	}
-	return m.awaitHolds(ctx, func(h *hold) bool {
-		return h.isView() || m.passed.hasPassed(h.bucket.name, h.name) && m.isAshlars(h.bucket, h.name)
-	})
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for h := range m.holds {
+		if !h.isView() {
+			names = append(names, h.bucket.name+"/"+h.name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // IsAshlars reports whether the cursor or a mark gives the name to Ashlar. Otherwise it is MinIO's, if MinIO has it.
@@ -105,7 +111,7 @@ func (o *Original) Release() {
 	}
 }
 
-// Find returns MinIO's object, or nil if Ashlar owns the name.
+// Find returns MinIO's object as Apply does, or nil if Ashlar owns the name.
 func (m *Move) Find(ctx context.Context, bucket, name string) (*Original, error) {
 	if isAshlars, err := m.IsAshlars(ctx, bucket, name); isAshlars || err != nil || name == "" {
 		return nil, err
@@ -116,11 +122,11 @@ func (m *Move) Find(ctx context.Context, bucket, name string) (*Original, error)
 		m.mu.Unlock()
 		return nil, nil
 	}
-	h := m.addHold(b, name)
+	h, deletions := m.addHold(b, name), b.listDeletions(name)
 	m.mu.Unlock()
 	o, err := m.Store().Object(ctx, bucket, name)
 	if err == nil {
-		return &Original{o, h}, nil
+		return &Original{o.After(bucket, deletions), h}, nil
 	}
 	h.end()
 	if errors.Is(err, miniofolder.ErrNotFound) {

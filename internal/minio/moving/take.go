@@ -78,7 +78,7 @@ func (m *Move) take(ctx context.Context, bucket, name string, copyName Copier) e
 	original, err := m.Find(ctx, bucket, name)
 	if err != nil || original == nil {
 		defer unlock()
-		if err == nil && m.hasMark(b, name) {
+		if err == nil && m.hasMark(b, name, anyKind) {
 			return m.markTaken(ctx, b, name)
 		}
 		return err
@@ -140,10 +140,10 @@ func (m *Move) needsMark(b *bucket, name string) bool {
 	return m.buckets[b.name] == b && k&taken == 0 && !isPassed
 }
 
-func (m *Move) hasMark(b *bucket, name string) bool {
+func (m *Move) hasMark(b *bucket, name string, k kind) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return b.marks[name].kinds != 0
+	return b.marks[name].kinds&k != 0
 }
 
 // Adopt is Take without a copy: what Ashlar lacks of the name is gone. That deletes an object without versions, or ends an

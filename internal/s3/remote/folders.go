@@ -14,7 +14,11 @@ import (
 )
 
 // Folders is the Source that reads the drives of a stopped MinIO. Its listings omit nothing.
-type Folders struct{ Store *miniofolder.Store }
+type Folders struct {
+	Store *miniofolder.Store
+	// Apply may be nil. It adds to an object that is looked up by name what clients have deleted during a move.
+	Apply func(bucket string, o miniofolder.Object) miniofolder.Object
+}
 
 // unreadable is an error in reading MinIO's files.
 type unreadable struct{ error }
@@ -124,6 +128,9 @@ func (f Folders) find(ctx context.Context, bucket, name string) ([]Version, erro
 	o, err := f.Store.Object(ctx, bucket, name)
 	if errors.Is(err, miniofolder.ErrNotFound) {
 		return nil, nil
+	}
+	if f.Apply != nil {
+		o = f.Apply(bucket, o)
 	}
 	return versionsOf(o), markUnreadable(errors.Join(err, o.Err))
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
 	"github.com/ashlar/ashlar/internal/cluster/release"
@@ -25,6 +26,9 @@ func (r *run) checkSpace(ctx context.Context) (err error) {
 		return nil
 	}
 	if r.census == nil {
+		r.show(movestatus.Counting)
+	}
+	if r.census == nil || time.Now().After(r.census.validUntil) {
 		if r.census, err = r.count(ctx); err != nil {
 			return err
 		}
@@ -32,11 +36,11 @@ func (r *run) checkSpace(ctx context.Context) (err error) {
 	c, v := r.census, r.measureVolume(measureOverhead)
 	ignoresSpace := rec.IgnoresSpace && !r.hasFilled
 	switch {
-	case wantsFree && r.choice == r.freeChoice() && c.canFree(v):
+	case wantsFree && r.choice == r.freeChoice() && c.canFree():
 		rec.FreesOnTheWay = true
-	case rec.FreesOnTheWay, ignoresSpace, c.rest.Versions == 0, v.findShortfall(c.whole, c.width()) == 0:
+	case rec.FreesOnTheWay, ignoresSpace, c.whole == 0, v.findShortfall(c.whole, c.width()) == 0:
 	default:
-		return r.blockForSpace(v)
+		return r.blockForSpace(v, measureVolume(r.cfg.Source.Folders, reserveWhileFreeing, measureOverhead))
 	}
 	rec.setTotal(rec.Passed.Size.plus(c.rest))
 	rec.Expansion = float64(c.whole) / max(c.rest.weight(), 1)
@@ -50,8 +54,20 @@ func (r *run) checkSpace(ctx context.Context) (err error) {
 	return nil
 }
 
-func (d *demand) canFree(v volume) bool {
-	return d.link == "" && v.findShortfall(d.peakWithLogs(), d.width()) == 0
+func (d *demand) canFree() bool { return d.link == "" && d.freeable > 0 }
+
+// mayOfferFree needs no count, because the choice causes one.
+func (r *run) mayOfferFree() bool {
+	hasLooked := r.redundancy.Copies > 0
+	return hasLooked && !r.record.FreesOnTheWay && (r.lastCensus == nil || r.lastCensus.canFree())
+}
+
+// findUnreadable returns what the last count has found.
+func (r *run) findUnreadable() losses {
+	if r.lastCensus == nil {
+		return losses{}
+	}
+	return r.lastCensus.unreadable
 }
 
 // isShortOfSpace reports whether clients have taken the space for the rest. It is more lenient than checkSpace, so that a close
@@ -79,8 +95,8 @@ func (r *run) mayBeFull() bool {
 // be copied than the offer has named.
 func (r *run) freeChoice() string {
 	facts := []any{r.store.Layout().ID, r.record.Seen.LastStart, r.drives()}
-	if r.record.FreeingStops > 0 || r.census.unreadable.count > 0 {
-		facts = append(facts, r.record.FreeingStops, r.census.unreadable.sum)
+	if unreadable := r.findUnreadable(); r.record.FreeingStops > 0 || unreadable.count > 0 {
+		facts = append(facts, r.record.FreeingStops, unreadable.sum)
 	}
 	return choiceFor("free", facts...)
 }
@@ -93,10 +109,10 @@ func (r *run) keepOriginalsChoice() string {
 	return choiceFor("keep", r.client.Cluster(), "originals")
 }
 
-// blockForSpace offers to free on the way if the move can then succeed.
-func (r *run) blockForSpace(v volume) *blockage {
+// blockForSpace offers to free on the way even if the move may then lack space, because only that makes deletes gain any.
+func (r *run) blockForSpace(v, whileFreeing volume) *blockage {
 	c := r.census
-	missing, missingWhenFreed := v.findShortfall(c.whole, c.width()), v.findShortfall(c.peakWithLogs(), c.width())
+	missing, missingWhenFreed := v.findShortfall(c.whole, c.width()), whileFreeing.findShortfall(c.peakWithLogs(), c.width())
 	b := &blockage{}
 	b.Why = fmt.Sprintf("not enough free space: with %s, the copy of MinIO's %s can take %s more in %s, beyond the reserve that stays free",
 		c.Redundancy, c.rest, text.Size(uint64(c.whole)+uint64(c.width())*spacePerDrive), r.where())
@@ -107,16 +123,19 @@ func (r *run) blockForSpace(v volume) *blockage {
 	switch {
 	case c.link != "":
 		b.Evidence = append(b.Evidence, "freeing MinIO's files on the way is not offered: "+c.describeLink())
-	case missingWhenFreed == 0:
-		b.Steps = append(b.Steps, r.offerFree())
-	case c.stronger > 0:
-		b.Evidence = append(b.Evidence, fmt.Sprintf("freeing MinIO's files on the way is not offered: the files of %s would stay, because they have more parity than %s gives",
+	case c.canFree():
+		offer := r.offerFree()
+		if missingWhenFreed > 0 {
+			offer.Text += "; even then the move may lack " + text.Size(uint64(missingWhenFreed)) + " to end, until you add that or clients delete it"
+		}
+		b.Steps = append(b.Steps, offer)
+	}
+	if c.stronger > 0 {
+		b.Evidence = append(b.Evidence, fmt.Sprintf("freeing on the way keeps the files of %s until clients delete them, because they have more parity than %s gives",
 			text.Count(c.stronger, "object"), c.Redundancy))
-	case missingWhenFreed < missing:
-		b.Steps = append(b.Steps, movestatus.Step{Text: "add at least " + text.Size(uint64(missingWhenFreed)) + "; you can then choose to free MinIO's files on the way"})
 	}
 	b.Steps = append(b.Steps, movestatus.Step{Text: "try it, because your data compresses or deduplicates well; that can take the space that clients need", Choice: anyway})
-	if weaker := r.describeWeakerMetadata(c.parity); weaker != "" && c.canFree(v) {
+	if weaker := r.describeWeakerMetadata(c.parity); weaker != "" && c.canFree() {
 		b.Evidence = append(b.Evidence, weaker)
 	}
 	if old := listWithPrefix(r.cfg.Source.Folders[0], OldStorePrefix); len(old) > 0 && !HasFreed(r.disks()) {
@@ -127,8 +146,9 @@ func (r *run) blockForSpace(v volume) *blockage {
 }
 
 func (r *run) offerFree() movestatus.Step {
-	facts := "free MinIO's files on the way: each original is deleted once its copy is verified, and THAT ENDS THE WAY BACK to MinIO"
-	if r.census.unreadable.count > 0 {
+	facts := "free MinIO's files on the way: each original is deleted once its copy is verified, first those that clients have deleted or replaced, " +
+		"and THAT ENDS THE WAY BACK to MinIO"
+	if r.findUnreadable().count > 0 {
 		facts += "; first save the items that cannot be copied"
 	}
 	if r.needsFinalization {

@@ -25,15 +25,21 @@ type blockage struct {
 func (b *blockage) Error() string { return b.Why }
 
 // Copy moves the objects that Run has left, while clients are served. It returns when the move has ended, or ctx is done.
+// Until ctx is done, the space is watched, and the originals of the last downloads are freed.
 func (m *Mover) Copy(ctx context.Context) {
 	defer close(m.stopped)
+	// A hung drive can hold these goroutines, so nothing waits for them.
+	if m.cfg.HasMinIOData && m.isStarted.Load() {
+		go m.watchSpace(ctx, m.log)
+	}
 	r := m.unfinished
 	if r == nil {
 		return
 	}
+	go r.postponed.deleteWhenUnread(ctx, r.move, r.log)
 	ctx, stop := context.WithCancel(moving.Context(ctx))
 	defer stop()
-	go m.observe(ctx, r.move.Store(), r.record.Seen, r.log) // A hung drive can hold it, so nothing waits for it.
+	go m.observe(ctx, r.move.Store(), r.record.Seen, r.log)
 	go m.expireUnmoved(ctx, r.move, r.log)
 	pause := leastRetryPause
 	for ctx.Err() == nil {
@@ -83,7 +89,7 @@ func (r *run) obeyDuring(ctx context.Context, work func(context.Context)) (hasOb
 	case o := <-r.orders:
 		cancel()
 		running.Wait()
-		o.done <- r.obey(ctx, o.Order)
+		o.done <- o.work(ctx, r)
 		return true
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"sync"
 
@@ -232,7 +233,7 @@ func (b *batcher) end(ctx context.Context) (err error) {
 		}
 	}
 	if rec.FreesOnTheWay {
-		err = b.planDeletion(ctx, last)
+		err = b.planPassed(ctx, last)
 	} else if rec.DoubtsCopies {
 		err = b.checkCopies(ctx)
 	}
@@ -247,6 +248,7 @@ func (b *batcher) end(ctx context.Context) (err error) {
 		return err
 	}
 	rec.Passed = passed{last, rec.Passed.Size.plus(b.progress.countArrived().minus(b.counted))}
+	rec.Emptied = slices.DeleteFunc(rec.Emptied, func(bucket string) bool { return bucket < last.Bucket })
 	b.census = nil
 	if err := b.commit(ctx); err != nil {
 		return err

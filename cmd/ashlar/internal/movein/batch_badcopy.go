@@ -49,6 +49,7 @@ func (r *run) checkCopy(ctx context.Context, name objectName) error {
 	if err = cmp.Or(err, o.Err); err != nil {
 		return cmp.Or(context.Cause(ctx), fmt.Errorf("%w: %v", errBadCopy, err))
 	}
+	o = r.move.Apply(name.Bucket, o)
 	missing, bad := r.newCopyChecker().countWithoutCopy(ctx, o)
 	// A client's upload can replace the copy without the lock.
 	isAshlars, err = r.move.IsAshlars(ctx, name.Bucket, string(name.Name))

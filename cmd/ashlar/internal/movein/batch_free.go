@@ -5,13 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/ashlar/ashlar/internal/disk/syncfs"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
 	"github.com/ashlar/ashlar/internal/minio/miniofolder"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -23,7 +22,7 @@ import (
 //  2. Compare each version with its copy, write the plan, and wait for full redundancy. A plan that the record does not
 //     name is never executed.
 //  3. Commit the plan and the cursor in the record. A restart checks the copies again, and goes on with the next step.
-//  4. Wait for the clients that still read the files, write the marker, and delete the files. That can be repeated.
+//  4. Wait for a backup of the metadata, write the marker, and delete the files (deletion.go). That can be repeated.
 //  5. Sync the drives, and remove the plan. A restart that finds no plan has nothing to delete.
 
 // maxComparedName bounds the name in record.Compared. A shorter one only makes a restart compare some originals again.
@@ -35,6 +34,7 @@ func (r *run) prepareFreeing(ctx context.Context) (err error) {
 		return nil
 	}
 	f := Free{Client: r.client, Source: r.cfg.Source}
+	f.AskServer = func(context.Context, movestatus.Order) []string { return r.move.ListRead() }
 	if f.Source.Folders, err = f.resolveFolders(); err != nil {
 		return fmt.Errorf("%w: %s", errUnsafeToFree, strings.TrimPrefix(protocol.AsError(err).Detail, nothingDeleted))
 	}
@@ -55,6 +55,9 @@ func (b *batcher) resumeFreeing(ctx context.Context) error {
 	}
 	b.log.Warn("MinIO's files are freed on the way, as was chosen; do not start MinIO on these folders again")
 	if err := b.resumeBatch(ctx); err != nil {
+		return err
+	}
+	if err := b.freeChanged(ctx); err != nil {
 		return err
 	}
 	return b.freePassed(ctx)
@@ -104,14 +107,20 @@ func (b *batcher) limitFreeing() int64 {
 }
 
 func (b *batcher) endFreeing(ctx context.Context, last objectName) error {
-	if err := b.planDeletion(ctx, last); err != nil {
+	if err := b.planPassed(ctx, last); err != nil {
 		return err
 	}
 	return b.commit(ctx)
 }
 
-// planDeletion deals with the names up to last. It sets record.Batch, unless all originals of the batch stay.
-func (b *batcher) planDeletion(ctx context.Context, last objectName) error {
+// planPassed deals with the names up to last.
+func (b *batcher) planPassed(ctx context.Context, last objectName) error {
+	b.record.Compared = objectName{last.Bucket, last.Name[:min(len(last.Name), maxComparedName)]}
+	return b.planDeletion(ctx, b.verifyName)
+}
+
+// planDeletion sets record.Batch, unless all originals of the batch stay.
+func (b *batcher) planDeletion(ctx context.Context, verify func(context.Context, objectName) (files []planEntry, stays, err error)) error {
 	plan, err := createPlan(b.verifier.Source.Folders, false)
 	if err != nil {
 		return err
@@ -127,7 +136,7 @@ func (b *batcher) planDeletion(ctx context.Context, last objectName) error {
 	}
 	for _, name := range b.listWithoutKept() {
 		group.Go(func() error {
-			files, stays, err := b.verifyName(working, name)
+			files, stays, err := verify(working, name)
 			if err != nil || working.Err() != nil {
 				return cmp.Or(context.Cause(working), err)
 			}
@@ -137,7 +146,7 @@ func (b *batcher) planDeletion(ctx context.Context, last objectName) error {
 			}
 			b.mu.Lock()
 			defer b.mu.Unlock()
-			isEmpty = false
+			isEmpty = isEmpty && len(files) == 0
 			for _, e := range files {
 				b.planned += e.Size
 			}
@@ -147,7 +156,6 @@ func (b *batcher) planDeletion(ctx context.Context, last objectName) error {
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	b.record.Compared = objectName{last.Bucket, last.Name[:min(len(last.Name), maxComparedName)]}
 	if isEmpty {
 		return nil
 	}
@@ -191,6 +199,7 @@ func (b *batcher) verifyName(ctx context.Context, name objectName) (files []plan
 	if err != nil {
 		return nil, nil, err
 	}
+	o = b.move.Apply(name.Bucket, o)
 	if isAshlars {
 		return b.verifyTaken(ctx, name, o)
 	}
@@ -219,7 +228,11 @@ func (b *batcher) verifyAgainIfTaken(ctx context.Context, name objectName, o min
 
 // verifyTaken is verifyName for a name that clients may have changed. Its copy cannot be made again, so a bad one stops the freeing.
 func (b *batcher) verifyTaken(ctx context.Context, name objectName, o miniofolder.Object) (files []planEntry, stays, err error) {
-	files, _, stays = b.verifier.verifyObject(ctx, o)
+	v := b.verifier
+	if b.isChangeProven(name, o) {
+		v = &verifier{Free: v.Free, store: v.store, copies: v.copies, keepsStronger: true, wasAllCopied: true}
+	}
+	files, _, stays = v.verifyObject(ctx, o)
 	if stays != nil && !errors.Is(stays, errBadCopy) { // An interrupted deletion may have left only a part of the original.
 		if _, bad := b.newCopyChecker().countWithoutCopy(ctx, o); bad != nil {
 			stays = fmt.Errorf("%w; its original is damaged too: %v", bad, stays)
@@ -231,39 +244,20 @@ func (b *batcher) verifyTaken(ctx context.Context, name objectName, o miniofolde
 	return files, stays, nil
 }
 
-// deleteBatch executes the committed plan, whose files no client may be reading.
-func (r *run) deleteBatch(ctx context.Context) error {
-	drives := r.verifier.Source.Folders
-	if err := markFreed(drives, r.record.Deletions); err != nil {
-		return err
+// deleteBatch executes the committed plan, and returns the size of the files that wait for downloads.
+func (r *run) deleteBatch(ctx context.Context) (spared int64, err error) {
+	if err := r.move.AwaitViews(ctx); err != nil {
+		return 0, err
 	}
-	err := executePlan(ctx, drives, r.record.Batch, r.verifier.store.CheckStopped)
+	left, err := r.verifier.deleteOriginals(ctx, r.verifier.store, r.record.Batch, r.record.Deletions)
 	if errors.Is(err, errPlanOutdated) {
 		r.log.Warn("some originals stay in MinIO's files, until `ashlar minio free` has verified them", "why", err)
 	} else if err != nil {
-		return err
+		return 0, err
 	}
-	// Only the plan knows the files of a half-deleted object.
-	for _, drive := range drives {
-		if err := syncDrive(drive); err != nil {
-			return err
-		}
-	}
-	removePlans(drives)
+	removePlans(r.verifier.Source.Folders)
 	r.record.Batch = ""
-	return nil
-}
-
-func syncDrive(path string) error {
-	folder, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer folder.Close()
-	if err := syncfs.Sync(folder); !errors.Is(err, errors.ErrUnsupported) {
-		return err
-	}
-	return nil // A power cut can then leave files behind, which loses nothing.
+	return r.postponed.add(r.verifier, left), nil
 }
 
 // resumeBatch finishes an interrupted deletion. It drops the plan if a copy has gone bad since. The move then compares
@@ -300,8 +294,9 @@ func (r *run) resumeBatch(ctx context.Context) error {
 	if err := r.awaitRedundancy(ctx); err != nil { // A read may have found a bad copy.
 		return err
 	}
-	if err := r.move.AwaitReaders(ctx); err != nil {
+	if err := r.verifier.awaitBackup(ctx); err != nil {
 		return err
 	}
-	return r.deleteBatch(ctx)
+	_, err = r.deleteBatch(ctx)
+	return err
 }

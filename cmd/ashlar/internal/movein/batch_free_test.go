@@ -157,7 +157,7 @@ func TestLinkBetweenOriginalsPreventsFreeing(t *testing.T) {
 	link := filepath.Join(drive, "files", "z")
 	must(t, os.Symlink("a", link))
 	r := countDrive(t, drive)
-	if b := r.blockForSpace(roomyVolume); r.census.canFree(roomyVolume) || !strings.Contains(strings.Join(b.Evidence, "\n"), link) {
+	if b := r.blockForSpace(roomyVolume, roomyVolume); r.census.canFree() || !strings.Contains(strings.Join(b.Evidence, "\n"), link) {
 		t.Errorf("got %+v, want the link and no offer", b)
 	}
 }
@@ -166,7 +166,7 @@ func TestOfferToFreeNamesWhatCannotBeCopied(t *testing.T) {
 	r := countDrive(t, newFSDrive(t, "files/a"))
 	earlier := r.freeChoice()
 	r.census.noteUnreadable("vault", miniofolder.Object{Name: "payroll", Versions: []miniofolder.Version{{Err: miniofolder.ErrTiered}}})
-	b := r.blockForSpace(roomyVolume)
+	b := r.blockForSpace(roomyVolume, roomyVolume)
 	steps := describeSteps(b.Steps)
 	if !strings.Contains(strings.Join(b.Evidence, "\n"), "vault/payroll") || !strings.Contains(steps, "=free-") || strings.Contains(steps, earlier) {
 		t.Errorf("got %+v, want the object and a new code", b)

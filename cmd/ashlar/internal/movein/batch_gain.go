@@ -33,18 +33,19 @@ type gain struct {
 
 // deleteAndMeasure executes the committed plan, whose files have so many bytes.
 func (r *run) deleteAndMeasure(ctx context.Context, bytes int64) error {
-	if err := r.move.AwaitReaders(ctx); err != nil {
+	if err := r.verifier.awaitBackup(ctx); err != nil {
 		return err
 	}
 	before, err := r.measureForeignUse(ctx)
 	if err != nil {
 		return err
 	}
-	if err := r.deleteBatch(ctx); err != nil {
+	spared, err := r.deleteBatch(ctx)
+	if err != nil {
 		return err
 	}
 	g := &r.gain
-	g.deleted += bytes
+	g.deleted += bytes - spared
 	for begun := time.Now(); ; {
 		after, err := r.measureForeignUse(ctx)
 		if err != nil {

@@ -54,6 +54,7 @@ func (r *run) findLack(ctx context.Context, parity *parityWaiter) (string, error
 	if err != nil {
 		return "", err
 	}
+	r.shown.lacksDrive.Store(countWorking(status) < r.drives())
 	if lack := r.describeLack(status); lack != "" {
 		return lack, nil
 	}

@@ -289,3 +289,45 @@ func TestRunOfMinIOIsNoticed(t *testing.T) {
 		t.Errorf("the new object must be copied, and the copy not count as all: %+v", rec)
 	}
 }
+
+func TestEmptiedBucketDoesNotWaitForTheCursor(t *testing.T) {
+	b := newBed(t, newFSDrive(t, "files/a", "waste/b", "waste/c"))
+	must(t, b.start(movestatus.Pause))
+	b.await(movestatus.Paused)
+	move := b.mover.Move()
+	must(t, move.Adopt(t.Context(), "waste", "b"))
+	if err := move.FinishEarly(t.Context(), "waste"); !errors.Is(err, errNotEmptied) {
+		t.Fatalf("a bucket with an object: %v", err)
+	}
+	must(t, move.Adopt(t.Context(), "waste", "c"))
+	must(t, move.FinishEarly(t.Context(), "waste"))
+	_, err := b.client.DeleteBucket(t.Context(), "waste")
+	must(t, err)
+	must(t, b.start(""))
+	b.order(movestatus.Resume)
+	b.await(movestatus.Ended)
+	if rec := b.load(); rec.Complete == "" || b.readCopy("waste", "b") != "" {
+		t.Errorf("the move is not complete, or has brought the bucket back: %+v", rec)
+	}
+}
+
+func TestVersionsThatAreDeletedByMarksLeaveNoGap(t *testing.T) {
+	tier.Need(t, tier.CI)
+	b := newBed(t)
+	must(t, b.start(movestatus.Pause))
+	b.await(movestatus.Paused)
+	move := b.mover.Move()
+	o, err := move.Store().Object(t.Context(), "versioned", "a")
+	must(t, err)
+	for _, id := range []string{o.Versions[0].ID, "", ""} {
+		if done, err := move.Delete(t.Context(), "versioned", client.Deletion{Name: "a", VersionID: id}, false); done == nil || err != nil {
+			t.Fatalf("deleting %q: %v, %v", id, done, err)
+		}
+	}
+	b.change(func(rec *record) { rec.DoubtsCopies = true })
+	must(t, b.start(""))
+	b.order(movestatus.Resume)
+	if s := b.awaitRest(); s.State != movestatus.Ended || b.load().countUnpassed() != 0 || b.readCopy("versioned", "a") != "" {
+		t.Errorf("%+v, %+v", s, b.load())
+	}
+}

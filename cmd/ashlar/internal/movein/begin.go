@@ -45,8 +45,7 @@ func (r *run) begin(ctx context.Context) error {
 		}
 	}
 	if rec.Phase == servingBoth {
-		r.move, err = moving.Open(ctx, moving.Config{Client: r.client, Store: store, Passed: rec.Passed.Last.position()})
-		return err
+		return r.openMove(ctx)
 	}
 	if mayDiffer := rec.MayBeRepaired || rec.Total == nil; mayDiffer && !rec.IsFreed && !hasRun {
 		rec.Seen.Fingerprint = ""
@@ -57,6 +56,11 @@ func (r *run) begin(ctx context.Context) error {
 	return r.takeOver(ctx, plan)
 }
 
+func (r *run) openMove(ctx context.Context) (err error) {
+	r.move, err = moving.Open(ctx, moving.Config{Client: r.client, Store: r.store, Passed: r.record.Passed.Last.position(), FinishEarly: r.finishEarly})
+	return err
+}
+
 func (r *record) noteStart(now sourceState) {
 	r.Seen.LastStart = now.LastStart
 	r.Seen.Missing = now.Missing
@@ -65,7 +69,7 @@ func (r *record) noteStart(now sourceState) {
 
 // takeOver imports the users and the settings. It is not repeated once clients were served, who may have deleted some. plan is
 // the interrupted deletion of release 0.7, or "".
-func (r *run) takeOver(ctx context.Context, plan string) (err error) {
+func (r *run) takeOver(ctx context.Context, plan string) error {
 	rec := r.record
 	if err := r.takeOverSettings(ctx, r.store); err != nil {
 		return err
@@ -74,7 +78,7 @@ func (r *run) takeOver(ctx context.Context, plan string) (err error) {
 	if err := r.enter(ctx, copying); err != nil {
 		return err
 	}
-	if r.move, err = moving.Open(ctx, moving.Config{Client: r.client, Store: r.store, Passed: rec.Passed.Last.position()}); err != nil {
+	if err := r.openMove(ctx); err != nil {
 		return err
 	}
 	var out outcome

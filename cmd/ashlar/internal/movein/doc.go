@@ -6,7 +6,7 @@
 // [Free] deletes MinIO's files when the way back is no longer needed.
 //
 // The copy runs in batches of names. The record has the cursor, so a restart lists only the rest. If the copy does not fit
-// beside the originals, the operator can choose to free those after each batch (batch_free.go).
+// beside the originals, or space gets scarce, the operator can choose to free those after each batch (batch_free.go).
 //
 // Trouble blocks the copy, and its status offers choices for [Mover.Obey] or [ChoiceVariable]. A start fails only if clients
 // could not be served correctly. It then offers values for the variable.
@@ -26,5 +26,6 @@
 //     drives, and lacks no copy or shard. It stops freeing if that gains no space.
 //   - Only what was copied: Free deletes the files of an object only if it has compared each version with its copy, or if
 //     the record proves that the version was copied before a client removed it.
+//   - A way out: on full disks, clients can delete and freeing can be chosen. It then borrows a part of the reserve.
 //   - A choice counts once: its code names one situation, so a value left in a compose file accepts nothing else.
 package movein

@@ -13,11 +13,13 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/disk/durablefile"
 	"github.com/ashlar/ashlar/internal/disk/systemfile"
 	"github.com/ashlar/ashlar/internal/health/lastcopies"
 	"github.com/ashlar/ashlar/internal/minio/miniofolder"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -72,6 +74,10 @@ type Free struct {
 	Progress  func(Counts)
 	Keep      func(item, why string)
 	Supersede func(item string)
+	// Await gets each object whose files stay until a download has ended.
+	Await func(item string)
+	// AskServer sends an order to the server that has the folders, and returns movestatus.Status.Downloads.
+	AskServer func(context.Context, movestatus.Order) (downloads []string)
 }
 
 // Counts is the result of the verification.
@@ -107,7 +113,7 @@ func (f Free) Run(ctx context.Context) (out Freed, err error) {
 	store, now, err := open(ctx, f.Source)
 	switch begun := rec.Freeing; {
 	case rec.Phase != serving:
-		return out, refuseFree("this store has not finished a move from MinIO; `ashlar minio move` shows how far it is, and offers freeing if the copy does not fit")
+		return out, refuseFree("this store has not finished a move from MinIO; `ashlar minio move` shows how far it is, and offers freeing if space is short")
 	case errors.Is(err, miniofolder.ErrRunning):
 		return out, err
 	case begun == nil && rec.IsFreed && errors.Is(err, miniofolder.ErrNoStore):
@@ -205,6 +211,7 @@ func (f Free) plan(ctx context.Context, store *miniofolder.Store, now sourceStat
 	if drives := len(store.Layout().Folders) + now.Missing - rec.Seen.Missing; drives > len(f.Source.Folders) {
 		return refuseFree("MinIO had %d drives; name them all", drives)
 	}
+	f.borrowReserve(ctx)
 	if err := f.checkRedundancy(ctx); err != nil {
 		return err
 	}
@@ -249,13 +256,16 @@ func (f Free) plan(ctx context.Context, store *miniofolder.Store, now sourceStat
 func (f Free) finish(ctx context.Context, store *miniofolder.Store, rec *record) (err error) {
 	begun := rec.Freeing
 	if !begun.IsExecuted {
+		f.borrowReserve(ctx)
 		if err := f.checkRedundancy(ctx); err != nil {
 			return err
 		}
-		if err := markFreed(f.Source.Folders, rec.Deletions); err != nil {
+		if err := f.awaitBackup(ctx); errors.Is(err, errUnsafeToFree) {
+			return refuseFree("%v; mend that, as `ashlar doctor` says, and run this again", err)
+		} else if err != nil {
 			return err
 		}
-		err := executePlan(ctx, f.Source.Folders, begun.Plan, store.CheckStopped)
+		err := f.deleteAll(ctx, store, rec)
 		if errors.Is(err, errPlanOutdated) {
 			rec.Freeing = nil
 			return errors.Join(err, rec.save(ctx, f.Client))
@@ -282,6 +292,31 @@ func (f Free) finish(ctx context.Context, store *miniofolder.Store, rec *record)
 	return rec.save(ctx, f.Client)
 }
 
+// borrowReserve lets repairs and the backup, which the deletion waits for, write to full disks.
+func (f Free) borrowReserve(ctx context.Context) {
+	if !f.DryRun {
+		f.AskServer(ctx, movestatus.Order{BorrowsReserve: true})
+	}
+}
+
+// deleteAll deletes the originals of running downloads last. After the move, no new one begins.
+func (f Free) deleteAll(ctx context.Context, store *miniofolder.Store, rec *record) error {
+	for {
+		left, err := f.deleteOriginals(ctx, store, rec.Freeing.Plan, rec.Deletions)
+		if err != nil || len(left) == 0 {
+			return err
+		}
+		for item := range left {
+			f.Await(item)
+			for slices.Contains(f.AskServer(ctx, movestatus.Order{}), item) {
+				if !sleep.For(ctx, downloadPause) {
+					return context.Cause(ctx)
+				}
+			}
+		}
+	}
+}
+
 func (f Free) hasRenamed(begun *freeing) bool {
 	return slices.ContainsFunc(f.Source.Folders, func(folder string) bool {
 		_, err := os.Lstat(filepath.Join(folder, SettingsPrefix+begun.Plan))
@@ -303,12 +338,17 @@ func (f Free) describe(counts Counts) Freed {
 	out := Freed{Counts: counts}
 	for _, folder := range f.Source.Folders {
 		out.Settings = append(out.Settings, listWithPrefix(folder, SettingsPrefix)...)
-		entries, _ := systemfile.ReadDirWithout(folder) // It was read a moment ago.
-		for _, e := range entries {
-			if e.IsDir() && s3.CheckBucketName(e.Name()) == nil {
-				out.Remaining = append(out.Remaining, filepath.Join(folder, e.Name()))
-			}
-		}
+		out.Remaining = append(out.Remaining, listBucketFolders(folder)...)
 	}
 	return out
+}
+
+func listBucketFolders(drive string) (paths []string) {
+	entries, _ := systemfile.ReadDirWithout(drive) // Others report a drive that cannot be read.
+	for _, e := range entries {
+		if e.IsDir() && s3.CheckBucketName(e.Name()) == nil {
+			paths = append(paths, filepath.Join(drive, e.Name()))
+		}
+	}
+	return paths
 }

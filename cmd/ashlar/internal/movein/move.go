@@ -20,7 +20,8 @@ var (
 // advance is one attempt to finish the move. It begins with the stored record, so it may be canceled or fail anywhere.
 func (r *run) advance(ctx context.Context) error {
 	for _, step := range []func(context.Context) error{
-		r.reload, r.restoreCodeDelay, r.applyChoice, r.openSource, r.noteFingerprint, r.checkSpace, r.copyRest, r.retryFailed, r.checkCount,
+		r.reload, r.restoreCodeDelay, r.applyChoice, r.openSource, r.noteFingerprint, r.finishEmptied,
+		r.checkSpace, r.copyRest, r.retryFailed, r.checkCount,
 	} {
 		if err := step(ctx); err != nil {
 			return err

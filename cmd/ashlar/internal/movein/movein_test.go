@@ -154,7 +154,7 @@ func TestPlanSparesChangedAndLinkedFiles(t *testing.T) {
 	}
 	must(t, plan.finish())
 	write(t, changed, "longer")
-	err = executePlan(t.Context(), drives, plan.id, func() error { return nil })
+	_, err = executePlan(t.Context(), drives, plan.id, func() error { return nil }, nil)
 	if left := listWithPrefix(filepath.Join(drive, "b"), ""); !errors.Is(err, errPlanOutdated) || len(left) != 1 || left[0] != changed {
 		t.Errorf("%v; left %s", err, left)
 	}

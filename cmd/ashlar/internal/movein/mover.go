@@ -37,13 +37,14 @@ type Config struct {
 }
 
 // Mover does what a server must do about MinIO's data. Check, Run and Copy are called in this order. Obstacle, Status, Obey,
-// NoteRequest and NeedsAllSpace may be called at any time.
+// NoteRequest, NeedsAllSpace and LendsReserve may be called at any time.
 type Mover struct {
 	cfg    Config
 	server Server
-	// unfinished is nil unless Run has left objects for Copy. It is set before isStarted.
+	// unfinished is nil unless Run has left objects for Copy. It and log are set before isStarted.
 	unfinished *run
 	origins    []string
+	log        *slog.Logger
 	isStarted  atomic.Bool
 
 	orders chan order
@@ -166,6 +167,7 @@ func (m *Mover) Run(ctx context.Context, c *client.Client, log *slog.Logger) err
 	} else {
 		r.show(movestatus.Ended)
 	}
+	m.log = log
 	m.isStarted.Store(true)
 	return nil
 }
@@ -202,8 +204,8 @@ type run struct {
 	redundancy Redundancy
 	// needsFinalization means that the cluster is below freeingLevel.
 	needsFinalization bool
-	// census is nil unless MinIO's objects were counted since the cursor last moved.
-	census *census
+	// census is nil unless MinIO's objects were counted since the cursor last moved. lastCensus may be older.
+	census, lastCensus *census
 	// hasFilled means that the copy has stopped for lack of space, so the rest must be counted again.
 	hasFilled bool
 	// until is the name after which the move pauses, or nil.
@@ -213,6 +215,9 @@ type run struct {
 	// verifier is nil unless originals are freed on the way.
 	verifier *verifier
 	gain     gain
+	// freedStep is the step of the move up to which the originals of changed names were dealt with.
+	freedStep uint64
+	postponed postponed
 }
 
 func hasBuckets(ctx context.Context, c *client.Client) (bool, error) {

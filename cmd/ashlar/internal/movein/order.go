@@ -2,16 +2,18 @@ package movein
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// order is on its way to the goroutine of Copy.
+// order is work on its way to the goroutine of Copy, which does it between two attempts.
 type order struct {
-	movestatus.Order
+	work func(context.Context, *run) error
 	done chan error
 }
 
@@ -31,12 +33,19 @@ func (m *Mover) Obey(ctx context.Context, o movestatus.Order) (movestatus.Status
 			return movestatus.Status{}, err
 		}
 	}
-	return m.shown.read(), nil
+	if o.BorrowsReserve {
+		m.shown.mu.Lock()
+		m.shown.lentUntil = time.Now().Add(loanLasts)
+		m.shown.mu.Unlock()
+	}
+	status := m.shown.read()
+	status.Downloads = m.Move().ListRead()
+	return status, nil
 }
 
 func (m *Mover) send(ctx context.Context, o movestatus.Order) error {
-	status := m.Status()
-	if status == nil {
+	status := m.shown.read()
+	if status.State == movestatus.Ended {
 		return errNoMove
 	}
 	isOffered := slices.ContainsFunc(status.Steps, func(s movestatus.Step) bool { return s.Choice == o.Choice })
@@ -45,9 +54,13 @@ func (m *Mover) send(ctx context.Context, o movestatus.Order) error {
 	if !isOffered && !mayStopFreeing && o.Choice != movestatus.Pause && o.Choice != movestatus.Resume {
 		return errNotOffered(o.Choice)
 	}
+	return m.interrupt(ctx, func(ctx context.Context, r *run) error { return r.obey(ctx, o) })
+}
+
+func (m *Mover) interrupt(ctx context.Context, work func(context.Context, *run) error) error {
 	done := make(chan error, 1)
 	select {
-	case m.orders <- order{o, done}:
+	case m.orders <- order{work, done}:
 		return <-done
 	case <-m.stopped:
 		return errNoMove
@@ -108,8 +121,12 @@ func (r *run) setPause(ctx context.Context, o movestatus.Order) error {
 
 func (r *run) chooseFreeing(ctx context.Context, choice string) error {
 	r.choice = choice
-	if err := r.checkSpace(ctx); err != nil {
-		r.choice = ""
+	err := r.checkSpace(ctx)
+	r.choice = ""
+	if err == nil && !r.record.FreesOnTheWay {
+		err = errors.New("a new count of MinIO's objects has changed the offer")
+	}
+	if err != nil {
 		return protocol.Errorf(protocol.PreconditionFailed, "freeing has not begun: %v; `ashlar minio move` lists the choices", err)
 	}
 	return nil

@@ -34,7 +34,7 @@ type planEntry struct {
 	Path           string
 	IsFolder       bool
 	Size, Modified int64
-	// Object is set for the first file of each object that is freed on the way.
+	// Object is set for the first file of each object. Until release 0.8, only freeing on the way set it.
 	Object objectName
 }
 
@@ -58,6 +58,19 @@ func describeFile(drives []string, path string) (planEntry, error) {
 		e.Modified = info.ModTime().UnixNano()
 	}
 	return e, nil
+}
+
+// describeFiles leaves out those that are gone.
+func describeFiles(drives, paths []string) (files []planEntry, err error) {
+	for _, path := range paths {
+		switch e, err := describeFile(drives, path); {
+		case err == nil:
+			files = append(files, e)
+		case !errors.Is(err, fs.ErrNotExist):
+			return nil, err
+		}
+	}
+	return files, nil
 }
 
 type planWriter struct {
@@ -129,10 +142,20 @@ func listWithPrefix(folder, prefix string) (paths []string) {
 	return paths
 }
 
-// executePlan is idempotent. It stops with errPlanOutdated if the plan is damaged, or a file has changed.
-func executePlan(ctx context.Context, drives []string, id string, checkStopped func() error) error {
-	removed := 0
-	return readPlan(ctx, drives, id, func(e planEntry) error {
+// executePlan is idempotent. It stops with errPlanOutdated if the plan is damaged, or a file has changed. It leaves and returns
+// the files of the objects whose BUCKET/NAME is in spared.
+func executePlan(ctx context.Context, drives []string, id string, checkStopped func() error, spared []string) (map[string][]planEntry, error) {
+	left := map[string][]planEntry{}
+	removed, object, isSpared := 0, "", false
+	err := readPlan(ctx, drives, id, func(e planEntry) error {
+		if e.Object.Bucket != "" {
+			object = e.Object.String()
+			isSpared = slices.Contains(spared, object)
+		}
+		if isSpared && !e.IsFolder {
+			left[object] = append(left[object], e)
+			return nil
+		}
 		if removed%checkEvery == 0 {
 			if err := checkStopped(); err != nil {
 				return err
@@ -141,6 +164,7 @@ func executePlan(ctx context.Context, drives []string, id string, checkStopped f
 		removed++
 		return e.remove(drives)
 	})
+	return left, err
 }
 
 // readPlan visits the entries in order. It stops with errPlanOutdated where the plan is damaged.

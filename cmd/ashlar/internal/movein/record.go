@@ -46,6 +46,8 @@ type record struct {
 	// Total is what MinIO had when the move began, or when it was last restarted. It is nil until that is counted, and fits.
 	Total  *size  `json:"total,omitempty"`
 	Passed passed `json:"passed,omitzero"`
+	// Emptied has the buckets ahead of the cursor that have moved, because clients have deleted all their objects.
+	Emptied []string `json:"emptied,omitempty"`
 	// Vanished counts the versions that an earlier Total had more than this one.
 	Vanished int64 `json:"vanished,omitempty"`
 	// Expansion is the space that the copies take for each byte of size.weight.
@@ -94,7 +96,7 @@ type record struct {
 type passed struct {
 	// All names up to Last are Ashlar's, except those that moving.Move keeps.
 	Last objectName `json:"last,omitzero"`
-	// Size also counts the originals after Last that release 0.7 has freed.
+	// Size also counts the originals after Last that are freed, or in record.Emptied.
 	Size size `json:"size"`
 }
 
@@ -154,6 +156,7 @@ func (r *record) end() {
 	r.Phase = serving
 	r.Seen.Drives = nil
 	r.IsPaused = false
+	r.Emptied = nil
 	r.Compared = objectName{}
 }
 

@@ -58,7 +58,7 @@ func TestParityOfTheObjectsOutweighsALowerSetting(t *testing.T) {
 	}
 }
 
-func TestFreeingIsOfferedOnlyIfItCanSucceed(t *testing.T) {
+func TestOfferToFreeSaysWhetherItSuffices(t *testing.T) {
 	drives, _ := miniotest.Unpack(t, "four-drives")
 	store, _, err := open(t.Context(), s3.MinIOFolders{Folders: drives})
 	must(t, err)
@@ -71,16 +71,17 @@ func TestFreeingIsOfferedOnlyIfItCanSucceed(t *testing.T) {
 			d.add(o)
 		}
 		v := volume{0: {folders: 4, free: 4*spacePerDrive + free(d)}}
-		b := (&run{Mover: m, store: store, record: &record{}, census: &census{demand: d}}).blockForSpace(v)
+		b := (&run{Mover: m, store: store, record: &record{}, census: &census{demand: d}}).blockForSpace(v, v)
 		return describeSteps(b.Steps) + strings.Join(b.Evidence, "\n")
 	}
-	if got := offersWith(2, func(d demand) int64 { return d.peakWithLogs() }); !strings.Contains(got, "=free-") || !strings.Contains(got, "metadata survives fewer") {
+	if got := offersWith(2, func(d demand) int64 { return d.peakWithLogs() }); !strings.Contains(got, "=free-") || strings.Contains(got, "may lack") ||
+		!strings.Contains(got, "metadata survives fewer") {
 		t.Errorf("with enough space for the peak:\n%s", got)
 	}
-	if got := offersWith(2, func(d demand) int64 { return d.peakWithLogs() - 4096 }); strings.Contains(got, "=free-") {
+	if got := offersWith(2, func(d demand) int64 { return d.peakWithLogs() - 4096 }); !strings.Contains(got, "=free-") || !strings.Contains(got, "may lack") {
 		t.Errorf("with less:\n%s", got)
 	}
-	if got := offersWith(1, func(d demand) int64 { return d.whole / 2 }); strings.Contains(got, "=free-") || !strings.Contains(got, "more parity") {
+	if got := offersWith(1, func(d demand) int64 { return d.whole / 2 }); !strings.Contains(got, "may lack") || !strings.Contains(got, "more parity") {
 		t.Errorf("with a weaker code:\n%s", got)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable"
 	blockstore "github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
-	"github.com/ashlar/ashlar/internal/disk/mount"
+	"github.com/ashlar/ashlar/internal/disk/device"
 	"github.com/ashlar/ashlar/internal/minio/miniofolder"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -50,6 +50,8 @@ type demand struct {
 	Redundancy
 	// whole is enough for all copies. peak is enough if each original is freed once it is copied.
 	whole, peak int64
+	// freeable is what freeing gains, and freedFirst the part of it that needs no further copy.
+	freeable, freedFirst int64
 	// growth is how much more the copies so far take than their freed originals.
 	growth int64
 	// parity is the highest among the originals that can be freed. stronger counts the objects that have more than their copies.
@@ -65,7 +67,7 @@ func (d *demand) describeLink() string {
 
 // peakWithLogs is the space that freeing on the way needs. The logs grow with all that is written, also if its originals go.
 func (d *demand) peakWithLogs() int64 {
-	return d.peak + min(d.whole/logShare, int64(d.width())*spacePerDrive)
+	return d.peak - d.freedFirst + min(d.whole/logShare, int64(d.width())*spacePerDrive)
 }
 
 // add must get the objects in the order of the move.
@@ -76,17 +78,16 @@ func (d *demand) add(o miniofolder.Object) {
 		written += first
 		settled += later
 	}
-	if d.whole == 0 { // The originals that have a copy are freed first.
-		d.peak = d.growth
-	}
 	d.whole += written
 	d.peak = max(d.peak, d.growth+written)
-	d.growth += settled
-	d.addCopied(o)
+	d.growth += settled - d.addOriginal(o)
 }
 
-// addCopied adds an object whose copy takes its space already.
-func (d *demand) addCopied(o miniofolder.Object) {
+// addSettled adds an object that needs no further copy.
+func (d *demand) addSettled(o miniofolder.Object) { d.freedFirst += d.addOriginal(o) }
+
+// addOriginal returns how much freeing o gains.
+func (d *demand) addOriginal(o miniofolder.Object) (freed int64) {
 	parity, isReadable := 0, !o.Outvoted
 	for _, v := range o.Versions {
 		parity = max(parity, v.Parity())
@@ -96,42 +97,68 @@ func (d *demand) addCopied(o miniofolder.Object) {
 	case parity > d.tolerance():
 		d.stronger++
 	case isReadable:
-		d.growth -= o.Space()
+		freed = o.Space()
 		d.parity = max(d.parity, parity)
 	}
+	d.freeable += freed
+	return freed
 }
 
-// fileSystem holds some of the data folders. free excludes the reserve, and is negative if that is in use.
-type fileSystem struct{ folders, used, free int64 }
+// fileSystem holds the data folders that share their space. free excludes the reserve, and is negative if that is in use.
+type fileSystem struct{ folders, total, used, free int64 }
 
 // volume has the file systems of the data folders that work. It is empty if one reports no size.
 type volume map[uint64]fileSystem
 
-// reserveOf returns the free space at which a blockserver or a metaserver (see package replica) refuses new objects.
+// A metaserver's reserve is one part in metadataShare of its disk, and at most mostForMetadata (see package replica).
+const metadataShare, mostForMetadata = 5, 512 << 20
+
+// reserveOf returns the free space at which a blockserver or a metaserver refuses new objects.
 func reserveOf(total uint64) uint64 {
-	const metadataShare, mostForMetadata = 5, 512 << 20
 	percent := uint64(100 - blockstore.DefaultMarks.High + blockstore.DefaultMarks.Reserve)
 	return max(total/100*percent, min(total/metadataShare, mostForMetadata))
 }
 
+// reserveWhileFreeing is reserveOf while Mover.LendsReserve.
+func reserveWhileFreeing(total uint64) uint64 {
+	return max(total/100*uint64(100-blockstore.DefaultMarks.High), min(total/metadataShare, mostForMetadata)/2)
+}
+
+func (r *run) measureVolume(credit func(disk string) int64) volume {
+	if r.record.FreesOnTheWay {
+		return measureVolume(r.cfg.Source.Folders, reserveWhileFreeing, credit)
+	}
+	return measureVolume(r.cfg.Source.Folders, reserveOf, credit)
+}
+
 // measureVolume adds credit to the free space of each folder.
-func (m *Mover) measureVolume(credit func(disk string) int64) volume {
-	v := volume{}
-	for _, disk := range m.disks() {
-		device, space, err := measure(disk)
+func measureVolume(folders []string, reserve func(total uint64) uint64, credit func(disk string) int64) volume {
+	v, credits := volume{}, map[uint64]int64{}
+	for _, folder := range folders {
+		disk := filepath.Join(folder, StoreFolder)
+		space, err := measure(disk)
 		if err != nil { // The server reports a failed drive.
 			continue
 		}
 		if space.Total == 0 {
 			return nil
 		}
-		s, isKnown := v[device]
+		free := int64(space.Free) - int64(reserve(space.Total))
+		s, isKnown := v[space.FileSystem]
 		if !isKnown {
-			s = fileSystem{used: int64(space.Total - space.Free), free: int64(space.Free) - int64(reserveOf(space.Total))}
+			s = fileSystem{total: int64(space.Total), free: free}
+		}
+		if !isKnown || device.FileSystemType(disk) == "zfs" { // A data set reports only its own use.
+			s.used += int64(space.Total - space.Free)
 		}
 		s.folders++
-		s.free += credit(disk)
-		v[device] = s
+		s.free = min(s.free, free)
+		v[space.FileSystem] = s
+		credits[space.FileSystem] += credit(disk)
+	}
+	for id, s := range v {
+		s.free += credits[id]
+		v[id] = s
 	}
 	return v
 }
@@ -155,17 +182,13 @@ func measureOverhead(disk string) (bytes int64) {
 	return min(bytes, spacePerDrive)
 }
 
-func measure(folder string) (device uint64, space durable.Space, err error) {
-	if device, err = mount.Device(folder); err != nil {
-		return 0, space, err
-	}
+func measure(folder string) (durable.Space, error) {
 	root, err := durable.OpenReal(folder)
 	if err != nil {
-		return 0, space, err
+		return durable.Space{}, err
 	}
 	defer root.Close()
-	space, err = root.Space()
-	return device, space, err
+	return root.Space()
 }
 
 // findShortfall returns how much space is missing for bytes that are spread over width drives.

@@ -3,6 +3,7 @@ package movein
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,17 +17,25 @@ const (
 	// observeEvery is the interval between two samples of the speed, and between two looks for a running MinIO.
 	observeEvery = 2 * time.Second
 	logEvery     = time.Minute
+	// loanLasts is how long `ashlar minio free` may use the reserve after it has asked.
+	loanLasts = 2 * time.Minute
 )
 
 // display has the status of the move for other goroutines.
 type display struct {
 	// hasMinIORun stays set, because only a start compares MinIO's data.
 	hasMinIORun atomic.Bool
+	// lacksDrive means that freeing has last found a drive missing.
+	lacksDrive atomic.Bool
 
 	mu     sync.Mutex
 	status movestatus.Status
 	// progress is nil unless names are being imported.
 	progress *progress
+	// offer is nil unless freeing on the way can be chosen.
+	offer *movestatus.Step
+	// lentUntil is when `ashlar minio free` has to ask for the reserve again.
+	lentUntil time.Time
 }
 
 func (d *display) follow(p *progress) {
@@ -54,6 +63,10 @@ func (d *display) read() movestatus.Status {
 	if total.Versions > 0 {
 		s.Percent = min(int(done.effort()/total.effort()*100), 99)
 	}
+	isScarce := s.Space != nil && s.Space.IsScarce
+	if isScarce && d.offer != nil && !slices.ContainsFunc(s.Steps, func(step movestatus.Step) bool { return step.Choice == d.offer.Choice }) {
+		s.Steps = append(slices.Clip(s.Steps), *d.offer)
+	}
 	if d.hasMinIORun.Load() {
 		s.State = movestatus.Blocked
 		s.Trouble = troubleWithMinIO
@@ -61,9 +74,9 @@ func (d *display) read() movestatus.Status {
 	return s
 }
 
-// Status is nil unless a move is under way.
+// Status is nil unless a move is under way, or MinIO's files take space that is scarce.
 func (m *Mover) Status() *movestatus.Status {
-	if s := m.shown.read(); s.State != movestatus.Ended {
+	if s := m.shown.read(); s.State != movestatus.Ended || s.Space != nil {
 		return &s
 	}
 	return nil
@@ -75,7 +88,19 @@ func (m *Mover) NeedsAllSpace() bool {
 	m.shown.mu.Lock()
 	defer m.shown.mu.Unlock()
 	s := m.shown.status
-	return s.State == movestatus.Copying || s.State == movestatus.Blocked && s.Freeing
+	isWaitingToFree := s.State == movestatus.Blocked && s.Freeing
+	return s.State == movestatus.Copying || isWaitingToFree || time.Now().Before(m.shown.lentUntil)
+}
+
+// LendsReserve is true while MinIO's files are freed. An original goes only after its copy is written, so full disks could
+// otherwise never begin. While a drive is missing, repairs need the reserve.
+func (m *Mover) LendsReserve() bool {
+	m.shown.mu.Lock()
+	defer m.shown.mu.Unlock()
+	s := m.shown.status
+	isRunning := s.State == movestatus.Copying || s.State == movestatus.Blocked
+	isFreeing := s.Freeing && isRunning && !m.shown.lacksDrive.Load()
+	return isFreeing || time.Now().Before(m.shown.lentUntil)
 }
 
 func (r *run) show(state movestatus.State) { r.publish(state, movestatus.Trouble{}) }
@@ -103,9 +128,16 @@ func (r *run) publish(state movestatus.State, t movestatus.Trouble) {
 	for _, bucket := range r.move.Buckets() {
 		s.Failed += len(r.move.Kept(bucket))
 	}
+	var offer *movestatus.Step
+	if state != movestatus.Ended && state != movestatus.Counting && r.mayOfferFree() {
+		offer = new(r.offerFree())
+	}
 	r.shown.mu.Lock()
 	defer r.shown.mu.Unlock()
-	r.shown.status = s
+	if state != movestatus.Ended {
+		s.Space = r.shown.status.Space
+	}
+	r.shown.status, r.shown.offer = s, offer
 }
 
 // observe measures the speed, logs the progress, and notices a MinIO that is started, also while the move is paused.

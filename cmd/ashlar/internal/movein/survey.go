@@ -7,10 +7,11 @@ import (
 	"fmt"
 	"iter"
 	"path/filepath"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
 	"github.com/ashlar/ashlar/internal/minio/miniofolder"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -21,6 +22,8 @@ const (
 	bytesPerSecond, versionsPerSecond = 140e6, 500
 	// The search for encrypted objects reads so many names of each bucket, and of all.
 	sampledNamesOfBucket, sampledNames = 100, 2000
+	// A move that waits for space counts again after recountAfter, and recountRest times as long as the count took.
+	recountAfter, recountRest = 10 * time.Minute, 20
 )
 
 // size counts object versions, and the bytes of their content.
@@ -75,10 +78,12 @@ type census struct {
 	demand
 	// unreadable has what cannot be copied, as far as MinIO's metadata shows that.
 	unreadable losses
+	// validUntil is when clients' deletes are worth another count.
+	validUntil time.Time
 }
 
 func (r *run) count(ctx context.Context) (*census, error) {
-	r.show(movestatus.Counting)
+	begun := time.Now()
 	buckets, err := r.store.Buckets(ctx)
 	if err != nil {
 		return nil, err
@@ -86,11 +91,16 @@ func (r *run) count(ctx context.Context) (*census, error) {
 	c := &census{demand: demand{Redundancy: r.redundancy}}
 	for _, bucket := range buckets {
 		for o := range listAll(ctx, r.store, []string{bucket}) {
-			if (objectName{bucket, []byte(o.Name)}).follows(r.record.Passed.Last) {
+			isAhead := (objectName{bucket, []byte(o.Name)}).follows(r.record.Passed.Last) && !slices.Contains(r.record.Emptied, bucket)
+			if isAhead {
 				c.rest = c.rest.plus(sizeOf(o))
-				c.add(o)
+			}
+			if isAhead && !r.move.IsTaken(bucket, o.Name) {
+				left := r.move.Apply(bucket, o)
+				c.add(left)
+				c.freedFirst += max(o.Space()-left.Space(), 0)
 			} else {
-				c.addCopied(o)
+				c.addSettled(o)
 			}
 			c.noteUnreadable(bucket, o)
 			if c.link == "" {
@@ -101,6 +111,8 @@ func (r *run) count(ctx context.Context) (*census, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
+	c.validUntil = time.Now().Add(recountAfter + recountRest*time.Since(begun))
+	r.lastCensus = c
 	r.log.Info("MinIO's objects are counted", "left_to_move", c.rest.String())
 	if c.unreadable.count > 0 {
 		r.log.Warn("some items cannot be copied, and stay in MinIO's files", "items", c.unreadable.count, "examples", strings.Join(c.unreadable.examples, "; "))

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
 	"net/url"
 	"path/filepath"
@@ -114,10 +113,10 @@ func (v *verifier) planObject(ctx context.Context, bucket string, o miniofolder.
 	case superseded > 0:
 		v.Supersede(item)
 	}
+	if err := v.plan.addObject(objectName{bucket, []byte(o.Name)}, files); err != nil {
+		return err
+	}
 	for _, e := range files {
-		if err := v.plan.Encode(e); err != nil {
-			return err
-		}
 		v.counts.Bytes += e.Size
 	}
 	v.counts.Superseded += superseded
@@ -138,13 +137,8 @@ func (v *verifier) verifyObject(ctx context.Context, o miniofolder.Object) (file
 	if o.Outvoted {
 		return nil, 0, errors.New("some drives have other versions of it, which MinIO did not show and Ashlar has not copied")
 	}
-	for _, path := range o.Files() {
-		switch e, err := describeFile(v.Source.Folders, path); {
-		case err == nil:
-			files = append(files, e)
-		case !errors.Is(err, fs.ErrNotExist):
-			return nil, 0, err
-		}
+	if files, err = describeFiles(v.Source.Folders, o.Files()); err != nil {
+		return nil, 0, err
 	}
 	for _, version := range o.Versions {
 		switch err := v.verifyVersion(ctx, version); {

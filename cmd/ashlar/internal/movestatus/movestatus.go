@@ -6,6 +6,7 @@ package movestatus
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ashlar/ashlar/internal/health/advice"
@@ -24,6 +25,8 @@ type Order struct {
 	Choice string
 	// Until is BUCKET/NAME or empty. With Resume, the move pauses again after that name.
 	Until string
+	// BorrowsReserve says that `ashlar minio free` is about to delete, and may have to write first.
+	BorrowsReserve bool
 }
 
 // State says what a move does.
@@ -57,10 +60,36 @@ type Status struct {
 	LeftOut int `json:"left_out"`
 	// Freeing means that originals are deleted once they are copied.
 	Freeing bool `json:"freeing"`
+	// Downloads has the BUCKET/NAME of the originals that clients are reading. Only the response to an Order has it.
+	Downloads []string `json:"downloads,omitempty"`
+	// Space is absent if it is not known. After the move, it is absent unless it is scarce and MinIO's files remain.
+	Space *Space `json:"space,omitempty"`
 	Trouble
 }
 
-// Trouble is what blocks a move.
+// Space is what the disks have left for clients.
+type Space struct {
+	FreeBytes int64 `json:"free_bytes"`
+	// SecondsLeft follows the growth of the last day or two. It is absent unless the free space shrinks.
+	SecondsLeft int64 `json:"seconds_left,omitempty"`
+	IsScarce    bool  `json:"scarce,omitempty"`
+	// Folders are MinIO's data folders.
+	Folders []string `json:"folders"`
+}
+
+// Text says how long uploads will work.
+func (s Space) Text() string {
+	if s.FreeBytes == 0 {
+		return "no space is left for uploads"
+	}
+	line := text.Size(uint64(s.FreeBytes)) + " is left for uploads"
+	if s.SecondsLeft > 0 {
+		line += ", which lasts about " + text.Age(time.Duration(s.SecondsLeft)*time.Second) + " at the recent rate"
+	}
+	return line
+}
+
+// Trouble is what blocks a move. If space is scarce, Steps has the offer to free also while nothing does.
 type Trouble struct {
 	Why      string   `json:"why,omitempty"`
 	Evidence []string `json:"evidence,omitempty"`
@@ -91,17 +120,41 @@ func (s Status) Text() string {
 	return line
 }
 
-// Finding returns the finding about a move that has not ended.
-func (s Status) Finding() *pb.Finding {
+// Findings returns those about the move, and about the space that MinIO's files take.
+func (s Status) Findings() (found []*pb.Finding) {
 	switch s.State {
 	case Blocked:
-		f := advice.MoveBlocked.New("", "the move from MinIO is blocked, and clients are served: "+s.Why, s.listSteps()...)
+		what := "the move from MinIO is blocked, and clients are served: " + s.Why
+		if s.Space != nil {
+			what += "; " + s.Space.Text()
+		}
+		f := advice.MoveBlocked.New("", what, s.listSteps()...)
 		f.Evidence = s.Evidence
-		return f
+		return []*pb.Finding{f}
 	case Paused:
-		return advice.MoveRunning.New("", "the move from MinIO is paused: "+s.Text(), advice.Run("go on with it", "minio", "move", Resume))
+		found = append(found, advice.MoveRunning.New("", "the move from MinIO is paused: "+s.Text(), advice.Run("go on with it", "minio", "move", Resume)))
+	case Counting, Copying:
+		found = append(found, advice.MoveRunning.New("", "the move from MinIO runs: "+s.Text(), advice.Wait("clients are served meanwhile")))
 	}
-	return advice.MoveRunning.New("", "the move from MinIO runs: "+s.Text(), advice.Wait("clients are served meanwhile"))
+	isBeingFreed := s.Freeing && s.State != Paused && s.State != Ended
+	if s.Space == nil || !s.Space.IsScarce || isBeingFreed {
+		return found
+	}
+	return append(found, s.judgeSpace())
+}
+
+func (s Status) judgeSpace() *pb.Finding {
+	steps := s.listSteps()
+	switch s.State {
+	case Ended:
+		steps = append(steps, advice.Run("verify the copies and delete MinIO's files; THAT ENDS THE WAY BACK to MinIO",
+			slices.Concat([]string{"minio", "free"}, s.Space.Folders, []string{"--yes"})...))
+	case Paused:
+		steps = append(steps, advice.Run("let the move go on, because it frees nothing while it is paused", "minio", "move", Resume))
+	}
+	enlarge := advice.Read("add free space")
+	enlarge.Otherwise = len(steps) > 0
+	return advice.MinIOFilesRemain.New("", s.Space.Text()+", and MinIO's files still take theirs, even those of deleted objects", append(steps, enlarge)...)
 }
 
 func (t Trouble) listSteps() (steps []advice.Step) {

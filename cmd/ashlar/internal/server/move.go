@@ -15,13 +15,15 @@ type Mover interface {
 	Move() *moving.Move
 	// CORSOrigins replace those of the gateway, unless they are nil. They are known after Provision.
 	CORSOrigins() []string
-	// Status is nil unless a move is under way.
+	// Status is nil unless a move is under way, or MinIO's files take space that is scarce.
 	Status() *movestatus.Status
 	Obey(context.Context, movestatus.Order) (movestatus.Status, error)
 	// NoteRequest lets the move yield to clients.
 	NoteRequest(s3.Served)
 	// NeedsAllSpace reports whether background work may take the space that it otherwise leaves for clients.
 	NeedsAllSpace() bool
+	// LendsReserve reports whether a part of the disks' reserves may be used, because MinIO's files are being freed.
+	LendsReserve() bool
 }
 
 // attachMover must be called when the gateway is open, and before it serves.

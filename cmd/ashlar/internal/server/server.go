@@ -181,6 +181,7 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 	s.cfg.Machine.GatewayMetrics = metrics.Gatherer()
 	if p := s.cfg.Provisioner; p != nil {
 		s.cfg.Machine.NeedsAllSpace = p.NeedsAllSpace
+		s.cfg.Machine.LendsReserve = p.LendsReserve
 	}
 	if err := s.openMachine(ctx, address); err != nil {
 		return err

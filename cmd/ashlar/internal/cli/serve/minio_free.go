@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -11,6 +12,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/miniomode"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/text"
 )
@@ -49,6 +52,8 @@ func minioFreeCommand(a *app.App) *cobra.Command {
 					Progress:  func(n movein.Counts) { count.Set(uint64(n.Verified + n.Superseded)) },
 					Keep:      func(item, why string) { printKept(a, item, why) },
 					Supersede: func(item string) { printSuperseded(a, item) },
+					Await:     func(item string) { a.Screen.Notef("waiting for the end of a download of %s", text.SafeName(item)) },
+					AskServer: func(ctx context.Context, o movestatus.Order) []string { return askServers(ctx, a, o) },
 				}.Run(cmd.Context())
 				count.Done()
 				if err != nil {
@@ -66,6 +71,17 @@ func minioFreeCommand(a *app.App) *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "delete MinIO's files after the verification; this cannot be undone")
 	return cmd
+}
+
+// askServers returns the originals that clients are reading. A server that does not respond serves none.
+func askServers(ctx context.Context, a *app.App, o movestatus.Order) (downloads []string) {
+	for _, login := range a.LocalServers() {
+		var status movestatus.Status
+		if control.Call(ctx, login, movestatus.Path, o, &status) == nil {
+			downloads = append(downloads, status.Downloads...)
+		}
+	}
+	return downloads
 }
 
 func printKept(a *app.App, item, why string) {

@@ -89,10 +89,11 @@ func printMove(a *app.App, s movestatus.Status) error {
 			a.Screen.Printf("The move has ended without %s, such as objects, settings or rights. The server's log says how to list them.\n",
 				text.Count(s.LeftOut, "item"))
 		}
-		return nil
 	}
-	for _, line := range report.FindingsOf([]*pb.Finding{a.Place().Complete(s.Finding())})[0].Lines() {
-		a.Screen.Printf("%s\n", line)
+	for _, f := range s.Findings() {
+		for _, line := range report.FindingsOf([]*pb.Finding{a.Place().Complete(f)})[0].Lines() {
+			a.Screen.Printf("%s\n", line)
+		}
 	}
 	return nil
 }

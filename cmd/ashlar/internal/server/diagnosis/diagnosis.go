@@ -18,7 +18,7 @@ type Diagnosis struct {
 	Causes []*pb.Finding
 	// Others are findings of the machine that cause nothing.
 	Others []*pb.Finding
-	// Move is that of the machine.
+	// Move is that of the machine, while it is under way.
 	Move *movestatus.Status
 	// Hosts are the names of the machine.
 	Hosts []string
@@ -39,7 +39,10 @@ type judge struct {
 
 // Diagnose returns the causes that the facts show. Their commands are not yet completed for a place.
 func Diagnose(f Facts) Diagnosis {
-	j := &judge{Facts: f, Diagnosis: Diagnosis{Hosts: f.Place.Hosts, Move: f.Move, explained: map[string]string{}}, blamed: map[string]string{}}
+	j := &judge{Facts: f, Diagnosis: Diagnosis{Hosts: f.Place.Hosts, explained: map[string]string{}}, blamed: map[string]string{}}
+	if f.Move != nil && f.Move.State != movestatus.Ended {
+		j.Diagnosis.Move = f.Move
+	}
 	if !f.isClient() || f.Status == nil {
 		j.judgeMachine()
 	}

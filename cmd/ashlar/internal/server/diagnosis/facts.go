@@ -79,7 +79,7 @@ type Machine struct {
 	// Undelivered describes the receivers that have not got their last notification.
 	Undelivered []string
 	OtherStores []OtherStore
-	// Move is nil unless a move from MinIO is under way.
+	// Move is nil unless a move from MinIO is under way, or MinIO's files take space that is scarce.
 	Move *movestatus.Status
 	// SetAside is known only after a probe of the disks.
 	SetAside []aside.Item

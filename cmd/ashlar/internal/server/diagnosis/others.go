@@ -14,7 +14,7 @@ func (m Machine) JudgeOthers() (found []*pb.Finding) {
 		found = append(found, store.Judge())
 	}
 	if m.Move != nil {
-		found = append(found, m.Move.Finding())
+		found = append(found, m.Move.Findings()...)
 	}
 	if len(m.Undelivered) == 0 {
 		return found

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/disk/device"
 	"github.com/ashlar/ashlar/internal/disk/hung"
 	"github.com/ashlar/ashlar/internal/disk/mount"
 	"github.com/ashlar/ashlar/internal/health/advice"
@@ -45,14 +46,14 @@ func (s *Set) warnOfSharedFileSystems() {
 	first := map[uint64]string{}
 	var shared []string
 	for _, d := range s.All() {
-		device, err := mount.Device(d.Path)
-		if err != nil {
+		fileSystem := device.FileSystemOf(d.Path)
+		if fileSystem == 0 {
 			continue
 		}
-		if other, seen := first[device]; seen {
+		if other, seen := first[fileSystem]; seen {
 			shared = namelist.Merge(shared, []string{other, d.Path})
 		} else {
-			first[device] = d.Path
+			first[fileSystem] = d.Path
 		}
 	}
 	if len(shared) > 0 {

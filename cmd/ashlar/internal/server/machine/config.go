@@ -69,8 +69,8 @@ type Config struct {
 	// of all together, and may be nil.
 	NodeMemory  int64
 	BlockMemory *blockserver.SharedMemory
-	// NeedsAllSpace is as in blockserver.Config.
-	NeedsAllSpace func() bool
+	// NeedsAllSpace and LendsReserve are as in blockserver.Config. The metaservers lend theirs too.
+	NeedsAllSpace, LendsReserve func() bool
 	// LogInSegments chooses the kind of Raft log, as in replica.Config.
 	LogInSegments bool
 	// CertificateLifetime replaces the default, for tests.

@@ -259,6 +259,7 @@ func (m *Machine) startBlockserver(ctx context.Context, d *disks.Disk) (*blockse
 			MaxMemory:     m.cfg.NodeMemory,
 			SharedMemory:  m.cfg.BlockMemory,
 			NeedsAllSpace: m.cfg.NeedsAllSpace,
+			LendsReserve:  m.cfg.LendsReserve,
 			Logger:        m.roleLogger(d), OtherMetrics: func() prometheus.Gatherer { return m.gatewayMetrics(d) },
 		})
 	}
@@ -424,6 +425,7 @@ func (m *Machine) startMetaserver(ctx context.Context, d *disks.Disk, adjust fun
 		cfg.Beside = func(ctx context.Context, s *metaserver.Server) { backup.Run(ctx, s, every, log) }
 	}
 	cfg.Replica.ReadOnly = m.runsReadOnly(d, roleMeta)
+	cfg.Replica.LendsReserve = m.cfg.LendsReserve
 	record := m.disks.Record()
 	for _, e := range slices.Concat(record.Disks, record.Lost) {
 		cfg.Replica.Siblings = append(cfg.Replica.Siblings, e.Meta.ID)
