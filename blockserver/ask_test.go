@@ -128,3 +128,27 @@ func TestVersionBesideAHangingLeader(t *testing.T) {
 		t.Error("an invented version is accepted")
 	}
 }
+
+// TestVersionsComeFromTheNearMetaserver: the first one is far away, but not so slow that the node would ask a second.
+func TestVersionsComeFromTheNearMetaserver(t *testing.T) {
+	t.Parallel()
+	r := newRegistrar(t)
+	n := startNode(t, configFor(t, r.addr))
+	n.waitReady()
+	var version atomic.Uint64
+	version.Store(100)
+	far := serveVersion(t, r.cluster, func() uint64 {
+		<-time.After(2 * farMetaserver)
+		return version.Load()
+	})
+	near := serveVersion(t, r.cluster, version.Load)
+	known := *n.known.Load()
+	known.Client = []string{far, near}
+	n.known.Store(&known)
+	wait.Until(t, "the node prefers the near metaserver", func() bool {
+		if err := n.checkVersion(t.Context(), protocol.Version{Generation: 1, Counter: version.Add(1)}); err != nil {
+			t.Fatal(err)
+		}
+		return n.best.Load() == 1
+	})
+}

@@ -121,24 +121,37 @@ func (s *Server) newestVersion() protocol.Version {
 	return protocol.Version{}
 }
 
-// askVersions finds out whether any metaserver has reached metadata version v. It first asks the one that reported the
-// highest version last time. If that one is slow, fails or is behind v, it asks all others too. While any metaserver
+// askVersions finds out whether any metaserver has reached metadata version v. It first asks the one that confirmed a
+// version last time. If that one is far away, slow, fails or is behind v, it asks all others too. While any metaserver
 // has not responded, it keeps polling the others: if the leader hangs, they may apply v only after the election. It
 // returns when v is confirmed or all have responded once, with the last error.
 func (s *Server) askVersions(ctx context.Context, v protocol.Version) (failed error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type reply struct {
-		at  int
-		err error
+		at   int
+		took time.Duration
+		err  error
 	}
 	addrs := s.metaservers()
 	replies, open, responded := make(chan reply, len(addrs)), map[int]bool{}, map[int]bool{}
+	best, isFar := int(s.best.Load())%len(addrs), s.isBestFar.Load()
 	ask := func(at int) {
 		open[at] = true
-		go func() { replies <- reply{at, s.askVersion(ctx, at, addrs[at])} }()
+		go func() {
+			// A distant metaserver usually loses the race. Canceling its request would close the connection.
+			request, end := sleep.WithGrace(ctx, maxPatience)
+			defer end()
+			begun := time.Now()
+			err := s.askVersion(request, addrs[at])
+			replies <- reply{at, time.Since(begun), err}
+		}()
 	}
-	ask(int(s.best.Load()) % len(addrs))
+	for at := range addrs {
+		if at == best || isFar {
+			ask(at)
+		}
+	}
 	hedge := time.NewTicker(secondAsk)
 	defer hedge.Stop()
 	for len(responded) < len(addrs) {
@@ -146,6 +159,8 @@ func (s *Server) askVersions(ctx context.Context, v protocol.Version) (failed er
 		select {
 		case r := <-replies:
 			if !s.newestVersion().Less(v) {
+				s.best.Store(int32(r.at))
+				s.isBestFar.Store(r.took >= farMetaserver)
 				return nil
 			}
 			if r.err != nil {
@@ -165,29 +180,26 @@ func (s *Server) askVersions(ctx context.Context, v protocol.Version) (failed er
 }
 
 // askVersion asks one metaserver for its last applied version. It need not be the leader.
-func (s *Server) askVersion(ctx context.Context, at int, addr string) error {
+func (s *Server) askVersion(ctx context.Context, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
 	defer cancel()
 	var response pb.PrepareAnswer
 	if err := s.peers.Call(ctx, addr, protocol.PathPrepare, &pb.PrepareRequest{}, &response); err != nil {
 		return err
 	}
-	v := pbversion.From(response.GetVersion())
-	if s.noteVersion(v) {
-		s.best.Store(int32(at))
-	}
+	s.noteVersion(pbversion.From(response.GetVersion()))
 	return nil
 }
 
-// noteVersion records a metadata version that a metaserver has reported. It returns true if that is the highest so far.
-func (s *Server) noteVersion(v protocol.Version) bool {
+// noteVersion records a metadata version that a metaserver has reported.
+func (s *Server) noteVersion(v protocol.Version) {
 	for {
 		old := s.newest.Load()
 		if old != nil && !old.Less(v) {
-			return false
+			return
 		}
 		if s.newest.CompareAndSwap(old, &v) {
-			return true
+			return
 		}
 	}
 }

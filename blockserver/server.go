@@ -72,9 +72,10 @@ type Server struct {
 	// newest is the highest metadata version that a metaserver has reported. asking is a lock: its holder is asking the
 	// metaservers for a newer version.
 	newest atomic.Pointer[protocol.Version]
-	// best is the index of the metaserver that reported the version in newest.
-	best   atomic.Int32
-	asking chan struct{}
+	// best is the index of the metaserver that has confirmed a version last, and isBestFar says that it took long.
+	best      atomic.Int32
+	isBestFar atomic.Bool
+	asking    chan struct{}
 	// responded is the metaserver that has responded to askLeader last, and leaderLatency how long that took.
 	responded     atomic.Pointer[string]
 	leaderLatency atomic.Int64
