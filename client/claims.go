@@ -9,6 +9,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/internal/blocks"
 	"github.com/ashlar/ashlar/client/internal/cut"
+	"github.com/ashlar/ashlar/internal/cluster/readproof"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -100,6 +101,7 @@ func (p *put) renewClaims(ctx context.Context, pg *page, refused []protocol.Hash
 func (p *put) selectUnclaimed(ctx context.Context, refused []protocol.Hash, again bool) ([]protocol.Hash, blocks.Need) {
 	fleet, bucket := p.client.fleet, p.targetBucket()
 	fleet.ForgetNeed(bucket)
+	ctx = readproof.With(ctx, nil) // The nearest metaserver may have caused the rejection, by lagging.
 	// Query the metaservers even after a repeated rejection, because their responses also carry the newest metadata
 	// version, which the new write acknowledgements need.
 	dead := p.findNotLive(ctx, refused)

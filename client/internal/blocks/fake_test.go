@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ashlar/ashlar/client/internal/meta"
+	"github.com/ashlar/ashlar/internal/cluster/readproof"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -40,6 +41,8 @@ type world struct {
 	reports  map[string]int
 	told     []*pb.ClaimsRequest
 	prepared []int
+	// preparedWithProof says whether the last prepare request came in the name of an S3 request.
+	preparedWithProof bool
 	// wants are the prepare responses by bucket; failing makes prepare fail.
 	wants   map[string]*pb.PrepareAnswer
 	failing bool
@@ -204,7 +207,7 @@ func responseError(k protocol.Kind) func(*fasthttp.RequestCtx) error {
 }
 
 // Call plays the metaserver.
-func (w *world) Call(_ context.Context, _, path string, req, ans rpc.Message) error {
+func (w *world) Call(ctx context.Context, _, path string, req, ans rpc.Message) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.leaderless {
@@ -217,6 +220,7 @@ func (w *world) Call(_ context.Context, _, path string, req, ans rpc.Message) er
 		return ans.UnmarshalVT(body)
 	case protocol.PathPrepare:
 		hashes := req.(*pb.PrepareRequest).GetHashes()
+		w.preparedWithProof = readproof.Of(ctx) != nil
 		w.prepared = append(w.prepared, len(hashes)/protocol.HashSize)
 		if w.hold != nil {
 			w.mu.Unlock()

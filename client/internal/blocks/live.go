@@ -2,8 +2,10 @@ package blocks
 
 import (
 	"context"
+	"slices"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/cluster/readproof"
 	"github.com/ashlar/ashlar/internal/health/readonly"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -24,7 +26,7 @@ type Prepared struct {
 // hint: after any error it is zero. Concurrent callers for the same bucket share requests, but no request is delayed to
 // wait for more callers.
 func (f *Fleet) Prepare(ctx context.Context, bucket string, h protocol.Hash) Prepared {
-	return f.asks.ask(ctx, f, bucket, &query[Prepared]{hash: h}, (*Fleet).sendLiveBatch)
+	return f.asks.ask(ctx, f, bucket, &query[Prepared]{hash: h, mayAskNearest: readproof.Of(ctx) != nil}, (*Fleet).sendLiveBatch)
 }
 
 // IsLive reports whether block h is already stored, so that a commit to bucket can reference it without uploading it.
@@ -36,6 +38,9 @@ func (f *Fleet) sendLiveBatch(ctx context.Context, bucket string, batch []*query
 	packed := make([]byte, 0, len(batch)*protocol.HashSize)
 	for _, q := range batch {
 		packed = append(packed, q.hash[:]...)
+	}
+	if !slices.ContainsFunc(batch, func(q *query[Prepared]) bool { return !q.mayAskNearest }) {
+		ctx = readproof.With(ctx, &readproof.Proof{}) // A batch belongs to no request, and its response proves nothing.
 	}
 	a, _ := f.askPrepare(ctx, bucket, packed)
 	live, known := a.GetLive(), a.GetKnown()

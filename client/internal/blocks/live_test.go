@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/cluster/readproof"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -27,5 +28,18 @@ func TestSlowPrepareHoldsNobodyUp(t *testing.T) {
 		w.mu.Unlock()
 		close(w.hold)
 		callers.Wait()
+	})
+}
+
+// TestPrepareKeepsTheMarkOfAnS3Request: only with it may the nearest metaserver serve a request.
+func TestPrepareKeepsTheMarkOfAnS3Request(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		for _, proof := range []*readproof.Proof{nil, {}} {
+			w.fleet.Prepare(readproof.With(t.Context(), proof), "bucket", protocol.HashOf(nil))
+			if w.preparedWithProof != (proof != nil) {
+				t.Errorf("the caller has a proof (%t), and its batch has one (%t)", proof != nil, w.preparedWithProof)
+			}
+		}
 	})
 }

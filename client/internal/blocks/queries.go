@@ -32,9 +32,11 @@ type query[A any] struct {
 	hash protocol.Hash
 	// version is used by touch requests: the node raises its copy's version to at least this, which protects the copy
 	// from earlier garbage collection decisions.
-	version  protocol.Version
-	response A
-	done     chan struct{}
+	version protocol.Version
+	// mayAskNearest is set for the prepare request of an S3 request, which the nearest metaserver may serve.
+	mayAskNearest bool
+	response      A
+	done          chan struct{}
 }
 
 // sendBatch sends a batch of queries in one request and stores each response that it gets in its query.
