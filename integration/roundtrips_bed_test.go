@@ -222,7 +222,7 @@ func (b *farBed) listOperations() []timedOperation {
 		{"S3: PUT 1 KiB", "commit", 2, 4, putting(inline, putS3)},
 		{"S3: PUT 64 KiB", "prepare commit", 4, 5, putting(small, putS3)},
 		{"S3: DELETE", "delete", 2, 4, deleting(func(name string) { b.send(http.MethodDelete, name, nil, nil) })},
-		{"S3: create an upload", "bucket/get commit", 6, 4, always(func() { b.createUpload(b.newName()) })},
+		{"S3: create an upload", "bucket/get commit", 5, 4, always(func() { b.createUpload(b.newName()) })},
 		{"S3: part of 512 KiB", "lookup prepare commit", 6, 6, putting(oneBlock, func(_ string, content []byte) {
 			parts++
 			b.putPart("parts", upload, parts, content)

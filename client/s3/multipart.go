@@ -21,6 +21,7 @@ import (
 	"github.com/ashlar/ashlar/internal/security/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // The package comment says how multipart uploads are kept.
@@ -172,14 +173,14 @@ func (q *request) createUpload() error {
 	if err := q.keepCondition(metadata); err != nil {
 		return err
 	}
-	id, err := q.gateway.newUploadID(q.ctx())
-	if err != nil {
-		return err
-	}
 	at, err := q.readAttributes()
 	if err == nil {
 		err = keepLock(&at, metadata)
 	}
+	if err != nil {
+		return err
+	}
+	id, err := q.gateway.newUploadID(q.ctx())
 	if err != nil {
 		return err
 	}
@@ -313,13 +314,21 @@ func (g *Gateway) deleteListedParts(ctx context.Context, parts []client.Object) 
 const idTime = 6
 
 func (g *Gateway) newUploadID(ctx context.Context) (string, error) {
-	status, err := g.client.Status(ctx)
+	// A leader that has just been replaced is only seconds behind, so it need not prove that it leads.
+	status, err := g.client.Status(ctx, client.WithLevel(client.Stale))
+	if err == nil && !isFromLeader(status) {
+		status, err = g.client.Status(ctx)
+	}
 	if err != nil {
 		return "", err
 	}
 	id := binary.BigEndian.AppendUint64(nil, status.GetElapsedMs())[8-idTime:]
 	id = append(id, securerandom.Bytes(idLength/2-idTime)...)
 	return hex.EncodeToString(id), nil
+}
+
+func isFromLeader(s *pb.ClusterStatus) bool {
+	return slices.ContainsFunc(s.GetMembers(), func(m *pb.MetaMember) bool { return m.GetLeader() && m.GetId() == s.GetAnsweredBy() })
 }
 
 // ageOf returns a multipart upload's age from the start time in its id. elapsedMs is the current value of the cluster's

@@ -3,6 +3,7 @@
 package s3_test
 
 import (
+	"bytes"
 	"net"
 	"regexp"
 	"slices"
@@ -12,10 +13,12 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // countedCall matches the requests to metaservers that a client does not send in the background, and those for blocks.
-var countedCall = regexp.MustCompile(`^(?:POST|PUT|GET) /v1/(bucket/get|lookup|list|prepare|commit|delete|upload/[a-z]+|batch|blocks)[ /]`)
+var countedCall = regexp.MustCompile(`^(?:POST|PUT|GET) /v1/(bucket/get|lookup|list|prepare|commit|delete|upload/[a-z]+|batch|blocks|status)[ /]`)
 
 // callLog has the routes that a client has asked for, in order.
 type callLog struct {
@@ -37,12 +40,19 @@ type loggedConn struct {
 }
 
 func (c loggedConn) Write(p []byte) (int, error) {
-	if found := countedCall.FindSubmatch(p); found != nil {
+	if found := countedCall.FindSubmatch(p); found != nil && !isStaleStatus(p) {
 		c.log.mu.Lock()
 		c.log.routes = append(c.log.routes, string(found[1]))
 		c.log.mu.Unlock()
 	}
 	return c.Conn.Write(p)
+}
+
+// isStaleStatus reports whether a request asks for the status without a proof of leadership.
+func isStaleStatus(request []byte) bool {
+	head, body, _ := bytes.Cut(request, []byte("\r\n\r\n"))
+	var q pb.ClusterStatusRequest
+	return bytes.Contains(head, []byte(protocol.PathClusterStatus)) && q.UnmarshalVT(body) == nil && q.GetLevel() == pb.Level_LEVEL_STALE
 }
 
 // TestCallsOfWrites holds the round trips between distant sites. All reads before a request's first write cost one
