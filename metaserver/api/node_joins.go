@@ -49,7 +49,9 @@ func (a *API) NoteJoin(kind, addr string, err error) {
 	if len(j.refused) == maxRefusedJoins {
 		j.refused = slices.Delete(j.refused, 0, 1)
 	}
-	j.refused = append(j.refused, findings.RefusedJoin{Server: server, At: a.cfg.Now(), Why: protocol.AsError(err).Detail})
+	j.refused = append(j.refused, findings.RefusedJoin{
+		Server: server, At: a.cfg.Now(), Why: protocol.AsError(err).Detail, IsRemoved: protocol.KindOf(err) == protocol.Removed,
+	})
 }
 
 // list returns the servers whose attempts to join were recently rejected, sorted by name.

@@ -223,7 +223,7 @@ func (c *coder) offer(lane uint32, m member) verdict {
 	pool.members, pool.filled = nil, true
 	v := c.orderParity(code, group)
 	if v == blocked {
-		c.addWaiting(state.ClassCode, 0, len(group), c.whyNoPartition(code, replacesStripe(group)))
+		c.addReason(state.ClassCode, 0, len(group), c.whyNoPartition(code, replacesStripe(group)))
 	}
 	return v
 }

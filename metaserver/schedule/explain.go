@@ -62,7 +62,7 @@ func (p *planner) explainLive(h protocol.Hash, b *record.Block) (string, error) 
 			}
 		}
 		if p.whyNoSource(b) != "" || !p.anyTakesBlocks(p.candidates(b, w)) && p.findReserve(b, w, p.isOnLastCopy(&p.obs, b)) == 0 {
-			return text + "; " + p.whyNoCopy(b, w), nil
+			return text + "; " + p.whyNoCopy(b, w).text, nil
 		}
 		return p.explainRow(h, state.ClassRedundancy, w.Lane, text)
 	}

@@ -48,7 +48,7 @@ func (p *planner) explainWaitForCode(w state.DueWork, b *record.Block) (string, 
 		return text + " in " + p.waitText(w), nil
 	}
 	if _, holders := p.choosePartition(code, []member{{hash: w.Hash, row: b}}, p.obs.Chance); holders == nil {
-		return text + "; it waits: " + p.whyNoPartition(code, false), nil
+		return text + "; it waits: " + p.whyNoPartition(code, false).text, nil
 	}
 	if b.LeftOver {
 		return fmt.Sprintf("%s when %d more blocks of about its size wait", text, code.Data()-1), nil
@@ -67,7 +67,8 @@ func (p *planner) explainStripe(s *stripe, w state.DueWork) (string, error) {
 		if text += " is forming"; s.isUnverified() {
 			text = fmt.Sprintf("a node is to check the parity of stripe %016x", s.id)
 		}
-		_, why = p.formStripe(s, w)
+		_, waits := p.formStripe(s, w)
+		why = waits.text
 	case w.Lane == state.RecodeDissolve:
 		if text += " is to be dissolved"; !p.mayDissolve(s) {
 			why = "first its blocks need enough copies, or a new stripe that is whole"
@@ -92,7 +93,7 @@ func (p *planner) whyPiecesStay(b *record.Block, links []*record.StripeLink) (wh
 		if node := p.destinationOf(s, b); node != 0 && p.newMakeOrder(&p.obs, s, b, node, false) != nil {
 			return ""
 		}
-		why = p.whyNoMove(s)
+		why = p.whyNoMove(s).text
 	}
 	return why
 }

@@ -130,7 +130,7 @@ func (m *mover) orderLackingCopies(b *record.Block, w state.DueWork, s *state.St
 	if result != blocked {
 		return result, nil
 	}
-	m.addWaiting(state.ClassMove, w.Lane, 1, m.whyTargetsLackCopies(b, s))
+	m.addReason(state.ClassMove, w.Lane, 1, m.whyTargetsLackCopies(b, s))
 	return blocked, nil
 }
 
@@ -146,9 +146,9 @@ func (p *planningState) findSuspectTarget(b *record.Block, s *state.Standing) (n
 }
 
 // whyTargetsLackCopies says why the targets do not get their copies now.
-func (p *planner) whyTargetsLackCopies(b *record.Block, s *state.Standing) string {
+func (p *planner) whyTargetsLackCopies(b *record.Block, s *state.Standing) reason {
 	if why := p.whyNoSource(b); why != "" {
-		return why
+		return reason{text: why}
 	}
 	var silent, full []string
 	for _, node := range s.Lacking {
@@ -160,21 +160,19 @@ func (p *planner) whyTargetsLackCopies(b *record.Block, s *state.Standing) strin
 		}
 	}
 	if len(silent) > 0 {
-		return "these nodes do not respond: " + strings.Join(silent, ", ")
+		return reason{text: "these nodes do not respond: " + strings.Join(silent, ", ")}
 	}
 	if len(full) > 0 {
 		return describeFullNodes(strings.Join(full, ", "))
 	}
-	return "these nodes have no slot free: " + strings.Join(formatNodes(s.Lacking), ", ")
+	return reason{text: "these nodes have no slot free: " + strings.Join(formatNodes(s.Lacking), ", "), lacksSlots: true}
 }
 
 // describeFullNodes names the nodes that have no space for background work. It includes a remedy for the operator,
 // because this wait does not end by itself.
-func describeFullNodes(list string) string {
-	return whyNoSpace + list + " (free space there, or change the layout: docs/operate/scale.md)"
+func describeFullNodes(list string) reason {
+	return reason{text: "these nodes are full: " + list + " (free space there, or change the layout: docs/operate/scale.md)", lacksSpace: true}
 }
-
-const whyNoSpace = "these nodes are full: "
 
 func formatNodes(nodes []uint32) (out []string) {
 	for _, node := range nodes {
@@ -226,7 +224,7 @@ func (p *planner) explainMove(h protocol.Hash, b *record.Block) (string, error) 
 			}
 		}
 		if p.whyNoSource(b) != "" || !p.anyTakesBlocks(s.Lacking) && p.findSubstitute(h, b, &s) == 0 {
-			return text + "; " + p.whyTargetsLackCopies(b, &s), nil
+			return text + "; " + p.whyTargetsLackCopies(b, &s).text, nil
 		}
 	case suspect:
 		return fmt.Sprintf("%s; the inventory of node %d is outstanding", text, node), nil

@@ -120,17 +120,23 @@ func numberOrders(orders []*pb.Order) {
 
 // addWaiting adds to the count of work that cannot be done now for the reason why.
 func (p *planner) addWaiting(class, lane uint32, count int, why string) {
+	p.addReason(class, lane, count, reason{text: why})
+}
+
+func (p *planner) addReason(class, lane uint32, count int, why reason) {
 	if count == 0 {
 		return
 	}
 	for i := range p.plan.Waiting {
-		if w := &p.plan.Waiting[i]; w.Class == class && w.Lane == lane && w.Why == why {
+		if w := &p.plan.Waiting[i]; w.Class == class && w.Lane == lane && w.Why == why.text {
 			w.Count += count
 			return
 		}
 	}
 	if len(p.plan.Waiting) < maxReasons {
-		p.plan.Waiting = append(p.plan.Waiting, Waiting{class, lane, count, why})
+		p.plan.Waiting = append(p.plan.Waiting, Waiting{
+			Class: class, Lane: lane, Count: count, Why: why.text, LacksSpace: why.lacksSpace, LacksSlots: why.lacksSlots,
+		})
 	}
 }
 

@@ -78,7 +78,7 @@ func (p *planner) choosePartition(code protocol.Code, group []member, seed uint6
 		seed = scramble(seed)
 		candidate := uint32(seed % protocol.Partitions)
 		wanted := p.placing.WantedForStripe(code, candidate)
-		if p.whyNodesTakeNoPiece(wanted, replacesStripe(group)) != "" || !p.canHoldStripe(code, wanted) {
+		if p.whyNodesTakeNoPiece(wanted, replacesStripe(group)).text != "" || !p.canHoldStripe(code, wanted) {
 			continue
 		}
 		choices++
@@ -116,15 +116,15 @@ func (p *planner) whyLayoutDoesNotFit(code protocol.Code) string {
 }
 
 // whyNoPartition says why no nodes are found for a new stripe.
-func (p *planner) whyNoPartition(code protocol.Code, freesSpace bool) string {
+func (p *planner) whyNoPartition(code protocol.Code, freesSpace bool) reason {
 	var nodes []uint32
 	for _, n := range p.obs.Nodes {
 		if !p.isAway(uint32(n.ID)) {
 			nodes = append(nodes, uint32(n.ID))
 		}
 	}
-	if why := p.whyNodesTakeNoPiece(nodes, freesSpace); why != "" && p.layoutFits(code) {
+	if why := p.whyNodesTakeNoPiece(nodes, freesSpace); why.text != "" && p.layoutFits(code) {
 		return why
 	}
-	return p.whyLayoutDoesNotFit(code)
+	return reason{text: p.whyLayoutDoesNotFit(code)}
 }

@@ -56,7 +56,7 @@ func (p *planner) orderMissingPieces(s *stripe, w state.DueWork) verdict {
 		if p.isBrokenForming(s) {
 			return addStripe(&p.dissolves, s.id)
 		}
-		p.addWaiting(w.Class, w.Lane, 1, p.whyNoPiece(s))
+		p.addReason(w.Class, w.Lane, 1, p.whyNoPiece(s))
 	}
 	return result
 }
@@ -82,7 +82,7 @@ func (p *planner) movePieces(b *record.Block, w state.DueWork, links []*record.S
 			v = p.orderMake(s, b, node, w)
 		}
 		if result = addOutcome(result, v, busyPiece); v == blocked {
-			p.addWaiting(state.ClassMove, w.Lane, 1, p.whyNoMove(s))
+			p.addReason(state.ClassMove, w.Lane, 1, p.whyNoMove(s))
 		}
 	}
 	return result
@@ -129,28 +129,28 @@ func (b *batch) addOrder(o *pb.Order) {
 }
 
 // whyNoMove says why a misplaced shard stays.
-func (p *planner) whyNoMove(s seat) string {
+func (p *planner) whyNoMove(s seat) reason {
 	free := p.placing.FreeNodes(s.Stripe)
 	isUnsafe := func(node uint32) bool { return !p.keepsZoneSurvival(s, node) }
-	if p.whyNodesTakeNoPiece(free, false) == "" && slices.ContainsFunc(free, isUnsafe) && p.assignNodes(s.stripe)[s.at] == 0 {
-		return whyZoneIsKept
+	if p.whyNodesTakeNoPiece(free, false).text == "" && slices.ContainsFunc(free, isUnsafe) && p.assignNodes(s.stripe)[s.at] == 0 {
+		return reason{text: whyZoneIsKept}
 	}
 	return p.whyNoPiece(s.stripe)
 }
 
 // whyNoPiece says why the shards of a stripe that need a node do not get one.
-func (p *planner) whyNoPiece(s *stripe) string {
-	if why := p.whyNodesTakeNoPiece(p.placing.FreeNodes(s.Stripe), p.freesSpace(s)); why != "" {
+func (p *planner) whyNoPiece(s *stripe) reason {
+	if why := p.whyNodesTakeNoPiece(p.placing.FreeNodes(s.Stripe), p.freesSpace(s)); why.text != "" {
 		return why
 	}
 	if len(p.placing.WantedForStripe(s.code, s.Partition)) < s.code.Pieces() {
-		return fmt.Sprintf("more nodes: a stripe of the code %s needs %d", s.code, s.code.Pieces())
+		return reason{text: fmt.Sprintf("more nodes: a stripe of the code %s needs %d", s.code, s.code.Pieces())}
 	}
-	return fmt.Sprintf("fewer than %d shards of the stripe are on nodes that respond", s.code.Data())
+	return reason{text: fmt.Sprintf("fewer than %d shards of the stripe are on nodes that respond", s.code.Data())}
 }
 
-// whyNodesTakeNoPiece names the nodes that take no new shard, or returns "" if all do.
-func (p *planner) whyNodesTakeNoPiece(nodes []uint32, freesSpace bool) string {
+// whyNodesTakeNoPiece names the nodes that take no new shard, or returns no text if all do.
+func (p *planner) whyNodesTakeNoPiece(nodes []uint32, freesSpace bool) reason {
 	var silent, old, filled []uint32
 	for _, node := range nodes {
 		switch n := p.obs.node(node); {
@@ -168,13 +168,13 @@ func (p *planner) whyNodesTakeNoPiece(nodes []uint32, freesSpace bool) string {
 	}
 	switch {
 	case len(silent) > 0:
-		return "these nodes do not respond: " + list(silent)
+		return reason{text: "these nodes do not respond: " + list(silent)}
 	case len(old) > 0:
-		return "these nodes run a release without erasure coding: " + list(old)
+		return reason{text: "these nodes run a release without erasure coding: " + list(old)}
 	case len(filled) > 0:
 		return describeFullNodes(list(filled))
 	}
-	return ""
+	return reason{}
 }
 
 // addStripe adds a stripe id to the list for a log command. It returns full if the list has reached the limit for one

@@ -45,6 +45,14 @@ type Waiting struct {
 	Count int
 	// Why is the reason, such as a node, a setting or an error.
 	Why string
+	// LacksSpace means that the nodes that should take the work are full, and LacksSlots that they are busy.
+	LacksSpace, LacksSlots bool
+}
+
+// reason says why work waits, for people and for code.
+type reason struct {
+	text                   string
+	lacksSpace, lacksSlots bool
 }
 
 // ClassName returns the word for a class of work.

@@ -128,7 +128,7 @@ func (p *planner) repairBlock(w state.DueWork) (verdict, error) {
 	case someBusy:
 		return busy, nil
 	}
-	p.addWaiting(state.ClassRedundancy, w.Lane, 1, p.whyNoCopy(b, w))
+	p.addReason(state.ClassRedundancy, w.Lane, 1, p.whyNoCopy(b, w))
 	return blocked, nil
 }
 
@@ -214,9 +214,9 @@ func (p *planningState) newCopyOrder(h protocol.Hash, b *record.Block, sources [
 }
 
 // whyNoCopy says why a block cannot be copied now.
-func (p *planner) whyNoCopy(b *record.Block, w state.DueWork) string {
+func (p *planner) whyNoCopy(b *record.Block, w state.DueWork) reason {
 	if why := p.whyNoSource(b); why != "" {
-		return why
+		return reason{text: why}
 	}
 	var silent, filled []string
 	for _, node := range p.candidates(b, w) {
@@ -231,9 +231,9 @@ func (p *planner) whyNoCopy(b *record.Block, w state.DueWork) string {
 		return describeFullNodes(strings.Join(filled, ", "))
 	}
 	if len(silent) > 0 {
-		return "these nodes do not respond: " + strings.Join(silent, ", ")
+		return reason{text: "these nodes do not respond: " + strings.Join(silent, ", ")}
 	}
-	return fmt.Sprintf("fewer than %d nodes can hold it", p.redundancy(b))
+	return reason{text: fmt.Sprintf("fewer than %d nodes can hold it", p.redundancy(b))}
 }
 
 // whyNoSource says why the block cannot be copied from any node, or returns "" if it can.

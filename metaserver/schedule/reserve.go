@@ -2,7 +2,6 @@ package schedule
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -128,7 +127,7 @@ func FindClassesWithoutSpace(r state.Reader, obs Observation) (classes uint32, e
 	}
 	plan, err := NextPlan(r, obs)
 	for _, w := range plan.Waiting {
-		if strings.HasPrefix(w.Why, whyNoSpace) {
+		if w.LacksSpace {
 			classes |= 1 << w.Class
 		}
 	}

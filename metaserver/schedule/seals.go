@@ -22,44 +22,45 @@ func (p *planner) planSeals() error {
 			return acted, p.failed
 		}
 		v, why := p.formStripe(s, w)
-		if why != "" {
-			p.addWaiting(w.Class, w.Lane, 1, why)
+		if why.text != "" {
+			p.addReason(w.Class, w.Lane, 1, why)
 		}
 		return v, p.failed
 	})
 }
 
 // formStripe advances a stripe that is under construction or awaits its parity check, or says what it waits for.
-func (p *planner) formStripe(s *stripe, w state.DueWork) (v verdict, why string) {
+func (p *planner) formStripe(s *stripe, w state.DueWork) (v verdict, why reason) {
 	switch {
 	case s.isUnverified():
-		return p.orderParityCheck(s, w)
+		v, why.text = p.orderParityCheck(s, w)
+		return v, why
 	case p.isHopeless(s, w) && p.mayDissolve(s):
-		return addStripe(&p.dissolves, s.id), ""
+		return addStripe(&p.dissolves, s.id), reason{}
 	case w.Lane == state.SealLacking:
 		// Wait until all of the stripe's nodes can take shards. Otherwise only a parity shard might be left for the
 		// node that computed the parity, and a different node must recompute each parity shard to verify it
 		// (ParityTwice).
-		if why := p.whyNodesTakeNoPiece(p.placing.FreeNodes(s.Stripe), p.mayFreeSpace(s)); why != "" {
+		if why := p.whyNodesTakeNoPiece(p.placing.FreeNodes(s.Stripe), p.mayFreeSpace(s)); why.text != "" {
 			return blocked, why
 		}
 		if !p.hasCopySlot() {
-			return full, ""
+			return full, reason{}
 		}
-		return p.orderMissingPieces(s, w), ""
+		return p.orderMissingPieces(s, w), reason{}
 	case !p.placing.IsWhole(p.cluster, s.Stripe):
-		return blocked, "shards that have to move, or that are on nodes whose inventory is outstanding"
+		return blocked, reason{text: "shards that have to move, or that are on nodes whose inventory is outstanding"}
 	case !p.placing.IsSpread(p.cluster, s.Stripe):
-		return blocked, "the stripe would not survive the loss of a zone; it is dissolved when its blocks have their copies"
+		return blocked, reason{text: "the stripe would not survive the loss of a zone; it is dissolved when its blocks have their copies"}
 	case !p.isBackedUp(s):
 		if p.hasTooManyForming() || slices.ContainsFunc(p.obs.Nodes, respondsWithoutSpace) {
 			p.needBackup(BackupNow)
 		} else {
 			p.needBackup(BackupSoon)
 		}
-		return blocked, p.withBackupFailure("the next backup of the metadata, because the newest one does not know where the shards are")
+		return blocked, reason{text: p.withBackupFailure("the next backup of the metadata, because the newest one does not know where the shards are")}
 	}
-	return addStripe(&p.seals, s.id), ""
+	return addStripe(&p.seals, s.id), reason{}
 }
 
 // isBackedUp reports whether the newest metadata backup records all shards of a new stripe. Until then, the backup

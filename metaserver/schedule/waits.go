@@ -152,7 +152,7 @@ func (p *planner) whyMoveBlocked(w state.DueWork, b *record.Block) string {
 			return fmt.Sprintf("block %s: %s", w.Hash, why)
 		}
 	case len(s.Lacking) > 0 && (p.whyNoSource(b) != "" || !p.anyTakesBlocks(s.Lacking) && p.findSubstitute(w.Hash, b, &s) == 0):
-		return fmt.Sprintf("block %s: %s", w.Hash, p.whyTargetsLackCopies(b, &s))
+		return fmt.Sprintf("block %s: %s", w.Hash, p.whyTargetsLackCopies(b, &s).text)
 	case len(s.Lacking) == 0 && untrusted:
 		return fmt.Sprintf("the inventory of node %d", suspect)
 	case len(s.Lacking) == 0:

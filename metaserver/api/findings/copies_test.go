@@ -36,7 +36,7 @@ func TestAdviceAfterALoss(t *testing.T) {
 		"a machine that was given up calls": {
 			func(f *Facts) {
 				lose(f, 1, 1, 1)
-				f.RefusedJoins = []RefusedJoin{{Server: "blockserver", Why: "node 5 was removed; its machine may join as a new node"}}
+				f.RefusedJoins = []RefusedJoin{{Server: "blockserver", Why: "node 5 was removed; its machine may join as a new node", IsRemoved: true}}
 			},
 			[]string{"--from-disk"},
 			[]string{"may join"},

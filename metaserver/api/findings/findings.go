@@ -174,6 +174,8 @@ type RefusedJoin struct {
 	// Server is the server's kind and host. Why is the reason for the refusal, followed by "; " and the remedy.
 	Server, Why string
 	At          time.Time
+	// IsRemoved means that the cluster has removed the server.
+	IsRemoved bool
 }
 
 // Clock is how far a server's clock is ahead of that of the responding metaserver.
@@ -519,7 +521,7 @@ func (j *judge) notePasses() {
 func (j *judge) noteRefusedJoins() {
 	for _, r := range j.RefusedJoins {
 		why, next, _ := strings.Cut(r.Why, "; ")
-		if (j.countLost() > 0 || j.mayLackLastCopy()) && strings.Contains(why, " was removed") {
+		if (j.countLost() > 0 || j.mayLackLastCopy()) && r.IsRemoved {
 			next = "do not empty its disks yet: `ashlar heal --from-disk` repairs damaged objects from them"
 		}
 		j.add(advice.JoinRefused, r.Server, steps{advice.Read(cmp.Or(next, "its log says more"))}, "a %s was refused %s ago: %s", r.Server, text.Age(j.Now.Sub(r.At)), why)

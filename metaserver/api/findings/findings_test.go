@@ -173,7 +173,7 @@ func TestList(t *testing.T) {
 			f.Status.Members[2].Silent, f.Status.Members[2].WhySilent = true, `"c" belongs to another cluster`
 		}, warning, `metaserver c () does not respond: "c" belongs`, "its log says more"},
 		{"join-refused", func(f *Facts) {
-			f.RefusedJoins = []RefusedJoin{{"blockserver at x", "there is no such join token; make one", now.Add(-time.Minute)}}
+			f.RefusedJoins = []RefusedJoin{{Server: "blockserver at x", Why: "there is no such join token; make one", At: now.Add(-time.Minute)}}
 		}, note, "a blockserver at x was refused 1 minute ago: there is no such join token", "make one"},
 		{"disks-shared", func(f *Facts) { f.Nodes[0].Node.SharedDisks = 2 }, note, "blockserver 1 (x:1) has several data folders on one file system", "--data /srv/a=2TB"},
 		{"disk-failed", func(f *Facts) { f.Nodes[0].Node.BadDisks = 1 }, warning, "without 1 disk", "ashlar disk list"},

@@ -2,7 +2,6 @@ package health
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -43,7 +42,7 @@ func mainReason(waiting []schedule.Waiting) (why string) {
 	most := 0
 	for _, w := range waiting {
 		if w.Class != state.ClassMove && w.Class != state.ClassRedundancy && w.Class != state.ClassRebuild ||
-			strings.Contains(w.Why, "slot free") || w.Count <= most {
+			w.LacksSlots || w.Count <= most {
 			continue
 		}
 		most, why = w.Count, w.Why
