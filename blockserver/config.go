@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/scrub"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/internal/block/inprocess"
+	"github.com/ashlar/ashlar/internal/cluster/joining"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -108,6 +109,9 @@ type Config struct {
 	OtherMetrics func() prometheus.Gatherer
 	// Direct lets clients in this process reach the node without a socket. Only `ashlar server` sets it.
 	Direct *inprocess.Table
+	// IsStopping, if it is set, reports whether the process has announced that it is about to stop. The leader then allows
+	// no other node to stop. It must not block.
+	IsStopping func() bool
 	// OnReady, if it is set, is called by [Run] when [Server.Ready] is closed.
 	OnReady func()
 	// Beside, if it is set, runs while the server does. It must return when ctx is done.
@@ -222,8 +226,8 @@ func (c *Config) listen() (net.Listener, error) {
 func (c *Config) checkAddress(at net.Addr) error {
 	tcp, ok := at.(*net.TCPAddr)
 	if ok && !tcp.IP.IsLoopback() && !c.Insecure && c.trust == nil && len(c.Join) == 0 {
-		return protocol.Errorf(protocol.InvalidArgument,
-			"%s is not loopback and there is no TLS; get a certificate with --join and --token, name one with --tls-cert, --tls-key and --tls-ca, or set --insecure to listen without TLS", at)
+		return joining.NeedToken(protocol.Errorf(protocol.InvalidArgument,
+			"%s is not loopback and there is no TLS; get a certificate with --join and --token, name one with --tls-cert, --tls-key and --tls-ca, or set --insecure to listen without TLS", at))
 	}
 	if c.Advertise == "" {
 		if ok && tcp.IP.IsUnspecified() {

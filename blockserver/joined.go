@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/cluster/joining"
 	"github.com/ashlar/ashlar/internal/disk/diskwatch"
 	"github.com/ashlar/ashlar/internal/disk/hung"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
@@ -44,7 +45,7 @@ func (s *Server) openJoined(ctx context.Context, issued *join.File) error {
 	if s.cfg.Token != "" {
 		var err error
 		if token, err = join.ParseToken(s.cfg.Token); err != nil {
-			return err
+			return joining.NeedToken(err)
 		}
 	}
 	err := s.openSaved(token)
@@ -116,9 +117,9 @@ func (s *Server) explainUnusable(ofToken, why error) error {
 	if s.cfg.Token != "" {
 		next = protocol.AsError(ofToken).Detail
 	} else if protocol.KindOf(why) == protocol.Unauthorized {
-		return protocol.Errorf(protocol.InvalidArgument, "%s", protocol.AsError(why).Detail) // it names the next step
+		return joining.NeedToken(protocol.Errorf(protocol.InvalidArgument, "%s", protocol.AsError(why).Detail)) // it names the next step
 	}
-	return protocol.Errorf(protocol.InvalidArgument, "%s. %s", protocol.AsError(why).Detail, next)
+	return joining.NeedToken(protocol.Errorf(protocol.InvalidArgument, "%s. %s", protocol.AsError(why).Detail, next))
 }
 
 // openSaved opens the newest certificate on the disks. If token is set, the certificate must come from
@@ -136,7 +137,7 @@ func (s *Server) openSaved(token join.Token) error {
 		err = source.CheckServer(trust.Block, s.cfg.Advertise)
 	}
 	if err != nil {
-		return protocol.Errorf(protocol.InvalidArgument, "%s. With a new --token, this node gets a new certificate", protocol.AsError(err).Detail)
+		return joining.NeedToken(protocol.Errorf(protocol.InvalidArgument, "%s. With a new --token, this node gets a new certificate", protocol.AsError(err).Detail))
 	}
 	if s.cfg.Insecure {
 		source.Mix()
@@ -223,7 +224,7 @@ func (s *Server) requestCertificate(ctx context.Context, token join.Token, ident
 		case 0, protocol.WrongCluster, protocol.PreconditionFailed:
 			return f, err
 		case protocol.Unauthorized, protocol.InvalidArgument, protocol.Unsupported:
-			return nil, protocol.Errorf(protocol.InvalidArgument, "--token: %s", protocol.AsError(err).Detail)
+			return nil, joining.NeedToken(protocol.Errorf(protocol.InvalidArgument, "--token: %s", protocol.AsError(err).Detail))
 		}
 		s.cfg.Logger.Info("waiting for a metaserver that accepts the join token", "join", s.cfg.Join, "error", err)
 		if !sleep.For(ctx, enrollPause) {

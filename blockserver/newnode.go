@@ -31,7 +31,7 @@ func (s *Server) joinAsNew(ctx context.Context, identity protocol.ID) (*join.Fil
 	}
 	token, err := join.ParseToken(s.cfg.Token)
 	if err != nil {
-		return nil, err
+		return nil, joining.NeedToken(err)
 	}
 	f, err := s.requestCertificate(ctx, token, identity, self)
 	if err == nil && f.EncryptionRequired && self.Plain { // releases before 0.7 leave this check to the node
@@ -41,8 +41,8 @@ func (s *Server) joinAsNew(ctx context.Context, identity protocol.ID) (*join.Fil
 }
 
 var (
-	errNoCertificate = protocol.Errorf(protocol.InvalidArgument,
-		"this node has no certificate yet; create a join token of the role block with `ashlar token create`, and pass it with --token")
+	errNoCertificate = joining.NeedToken(protocol.Errorf(protocol.InvalidArgument,
+		"this node has no certificate yet; create a join token of the role block with `ashlar token create`, and pass it with --token"))
 	errNoRootKey = protocol.Errorf(protocol.PreconditionFailed,
 		"the cluster requires encryption; start with --root-key-file or --root-key-command. If the system encrypts the disks, add --disks-are-encrypted instead")
 )

@@ -51,6 +51,7 @@ func (s *Server) Status() *pb.BlockserverStatus {
 		MemoryBytes: uint64(s.memory.bytes.Limit()), AcceptsPlain: s.cfg.trust != nil && s.cfg.Insecure,
 		BadLinks: s.links.BadLinks(s.metaservers()),
 	}
+	response.IsStopping = s.cfg.IsStopping != nil && s.cfg.IsStopping()
 	if !cluster.IsZero() {
 		response.Cluster = cluster[:]
 	}

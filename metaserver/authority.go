@@ -89,7 +89,7 @@ func (s *Server) findAuthority(ctx context.Context) (*credentials.Keeper, error)
 func (s *Server) enroll(ctx context.Context, own credentials.Config, self join.Candidate) (found *credentials.Keeper, cluster protocol.ID, err error) {
 	token, err := join.ParseToken(s.cfg.Token)
 	if err != nil {
-		return nil, cluster, err
+		return nil, cluster, joining.NeedToken(err)
 	}
 	if err := joining.CheckFolder(s.cfg.Dir); err != nil {
 		return nil, cluster, err
@@ -108,7 +108,7 @@ func (s *Server) enroll(ctx context.Context, own credentials.Config, self join.C
 			return s.cfg.refuseUnencrypted(true)
 		}
 		if protocol.KindOf(err) == protocol.Unauthorized {
-			return protocol.Errorf(protocol.InvalidArgument, "--token: %s", protocol.AsError(err).Detail)
+			return joining.NeedToken(protocol.Errorf(protocol.InvalidArgument, "--token: %s", protocol.AsError(err).Detail))
 		}
 		s.cfg.Logger.Info("waits for a metaserver that accepts the join token", "join", s.cfg.Join, "error", err)
 		return err

@@ -161,6 +161,9 @@ type Config struct {
 	Beside func(ctx context.Context, s *Server)
 	// OtherMetrics, if it is set, has metrics to serve with those of the server. Their names must differ from its own.
 	OtherMetrics prometheus.Gatherer
+	// IsStopping, if it is set, reports whether the process has announced that it is about to stop. The leader then allows
+	// no other voter to stop. It must not block.
+	IsStopping func() bool
 	// SharedDisk, if it is set, describes the disk that this server shares with a node. It must not block.
 	SharedDisk func() *pb.SharedDisk
 	// Pairs lets clients in this process reach the client port without a socket. Only `ashlar server` sets it.

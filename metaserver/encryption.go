@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/cluster/joining"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
@@ -73,8 +74,8 @@ func (cfg Config) secretsFolder() credentials.Folder {
 // checkEncryptionHasTLS refuses encryption without TLS, which would protect no secret and have no recovery key.
 func (s *Server) checkEncryptionHasTLS() error {
 	if s.cfg.encrypts() && (s.cfg.trust == nil && s.authority == nil || s.cfg.Insecure) {
-		return protocol.Errorf(protocol.InvalidArgument,
-			"an encrypted folder needs TLS, and no --insecure; move the cluster to TLS first, and join it with a --token or a certificate")
+		return joining.NeedToken(protocol.Errorf(protocol.InvalidArgument,
+			"an encrypted folder needs TLS, and no --insecure; move the cluster to TLS first, and join it with a --token or a certificate"))
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/cluster/joining"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -63,8 +64,8 @@ func openPort(ctx context.Context, name, address string, ready net.Listener, adv
 func (p *port) checkAddresses(name string, anywhere bool) error {
 	tcp, ok := p.Addr().(*net.TCPAddr)
 	if ok && !tcp.IP.IsLoopback() && !anywhere {
-		return protocol.Errorf(protocol.InvalidArgument,
-			"the %s port at %s can be reached from other machines and has no TLS; join with a --token, name a certificate with --tls-cert, --tls-key and --tls-ca, listen on 127.0.0.1, or accept that with --insecure", name, p.Addr())
+		return joining.NeedToken(protocol.Errorf(protocol.InvalidArgument,
+			"the %s port at %s can be reached from other machines and has no TLS; join with a --token, name a certificate with --tls-cert, --tls-key and --tls-ca, listen on 127.0.0.1, or accept that with --insecure", name, p.Addr()))
 	}
 	if p.advertise != "" {
 		return nil

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/cluster/joining"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -182,8 +183,8 @@ func refuseSecondCluster(ctx context.Context, cfg Config) error {
 	var found error
 	askAll(ctx, places, c.Hello, func(addr string, h admin.Hello, err error) bool {
 		if protocol.KindOf(err) == protocol.Unauthorized {
-			found = protocol.Errorf(protocol.InvalidArgument,
-				"a cluster with TLS runs already: one of its metaservers responds at %s. To be a member of it, start without --bootstrap and with --join %s and a --token", addr, addr)
+			found = joining.NeedToken(protocol.Errorf(protocol.InvalidArgument,
+				"a cluster with TLS runs already: one of its metaservers responds at %s. To be a member of it, start without --bootstrap and with --join %s and a --token", addr, addr))
 			return true
 		}
 		if err != nil || h.Cluster.IsZero() {

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ashlar/ashlar/internal/cluster/joining"
 	"github.com/ashlar/ashlar/internal/disk/durablefile"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/protocol"
@@ -52,10 +53,10 @@ func refuseWiped(ctx context.Context, cfg Config, raft port) error {
 	if err != nil {
 		return protocol.Errorf(protocol.Disk, "data folder: %w", err)
 	}
-	return protocol.Errorf(protocol.InvalidArgument,
+	return joining.NeedToken(protocol.Errorf(protocol.InvalidArgument,
 		"a cluster expects a member at this address, so --bootstrap would start a second one: %s has called the Raft port. "+
 			"If this server has lost its folder, start it without --bootstrap, with --join and the admin address of another metaserver, and with a --token if the cluster makes its own certificates. "+
-			"If the cluster is meant to be new, give it another address or other ports, and delete %s", caller, path)
+			"If the cluster is meant to be new, give it another address or other ports, and delete %s", caller, path))
 }
 
 // forgetCaller deletes the marker file of refuseWiped, once the folder has an identity.

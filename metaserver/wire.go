@@ -89,6 +89,8 @@ func (s *Server) wire() {
 		Now: s.cfg.now, Clock: s.askClock, Release: s.askRelease, Repairs: s.askRepairs, PlanUpgrade: s.dispatcher.PlanUpgrade, BackupEvery: s.cfg.BackupEvery,
 		Device: device.Of(s.cfg.Dir), Users: s.dispatcher.Users(), Webhooks: s.dispatcher.Notifier(), BackupFailure: s.dispatcher.Backups().WhyGarbageWaits,
 		CountLostBackupBlocks: s.dispatcher.Backups().CountLostBlocks,
+
+		AskMember: s.askMember, IsStopping: s.isStopping,
 	})
 	s.api.Mount(s.client)
 	s.registry.MustRegister(metrics.Collector{
@@ -137,6 +139,11 @@ func (s *Server) group() api.Group {
 	led, term := s.replica.LeadershipAge()
 	g.Led, g.Term = time.Duration(led)*time.Millisecond, term
 	return g
+}
+
+func (s *Server) isStopping() bool {
+	isAnnounced := s.cfg.IsStopping != nil && s.cfg.IsStopping()
+	return isAnnounced || s.closing.Load()
 }
 
 // whyNotReady returns why this server does not serve; nil if it does.
@@ -189,9 +196,15 @@ func (s *Server) askClock(ctx context.Context, role api.Role, addr string) (time
 }
 
 func (s *Server) askRelease(ctx context.Context, addr string) (string, error) {
-	var list pb.MemberListAnswer
-	err := s.pinger.Call(ctx, addr, protocol.PathMemberList, &pb.MemberListRequest{Level: pb.Level_LEVEL_STALE}, &list)
+	list, err := s.askMember(ctx, addr)
 	return list.GetRelease(), err
+}
+
+// askMember returns what the metaserver at addr says of itself and its group.
+func (s *Server) askMember(ctx context.Context, addr string) (*pb.MemberListAnswer, error) {
+	list := &pb.MemberListAnswer{}
+	err := s.pinger.Call(ctx, addr, protocol.PathMemberList, &pb.MemberListRequest{Level: pb.Level_LEVEL_STALE}, list)
+	return list, err
 }
 
 // ping asks a blockserver for its status.

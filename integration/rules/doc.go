@@ -20,6 +20,7 @@
 //     clock, start no goroutine, hold no lock, use no random number, change no global and
 //     never walk over a map.
 //   - Exits: only package main ends the process; libraries return.
+//   - Majorities: only the packages in majorityCounters count a majority of the metaservers.
 //   - Times: the product prints no time of day without its zone.
 //   - Documentation: every package opens with prose, and every exported name has a
 //     comment.

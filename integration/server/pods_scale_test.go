@@ -18,7 +18,7 @@ func TestPodsScale(t *testing.T) {
 	first, fourth := p.all[0], p.all[3]
 	p.peers = p.all[:1]
 	p.start(first)
-	awaitHealth(first, maintenanceCheck, http.StatusPreconditionFailed, "no quorum without this machine")
+	awaitHealth(first, maintenanceCheck, http.StatusPreconditionFailed, "cannot do without this machine")
 	load := NewLoad(t, p.s3(first))
 	load.Write(p.s3(first), 20)
 	p.peers = p.all[:3]

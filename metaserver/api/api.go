@@ -108,6 +108,10 @@ type Config struct {
 	ResolveLinks func([]*pb.Link) []*pb.Link
 	// AskNode, if it is set, asks the blockserver at addr for its status, within dispatch.DefaultPingTimeout.
 	AskNode func(ctx context.Context, addr string) (*pb.BlockserverStatus, error)
+	// AskMember, if it is set, asks the metaserver at addr for its own list of members.
+	AskMember func(ctx context.Context, addr string) (*pb.MemberListAnswer, error)
+	// IsStopping, if it is set, reports whether this server is about to stop.
+	IsStopping func() bool
 	// HasSent, if it is set, reports whether this server waits for a blockserver's response to the request with this id.
 	HasSent func(id []byte) bool
 	// Ended, if set, is called after commands that may have deleted or replaced an object or a staged upload.
@@ -214,6 +218,7 @@ type API struct {
 	load          load.Collector
 	garbage       garbageWait
 	lastCopies    lastcopies.Waiter
+	copiesForStop lastcopies.Waiter
 	reservations  reservation.Ledger
 	// leadershipAge is nil if the log does not have that method.
 	leadershipAge func() (ms int64, term uint64)
@@ -237,6 +242,9 @@ func New(cfg Config) *API {
 	if cfg.Sealer == nil {
 		cfg.Sealer = func() (*keys.Sealer, error) { return keys.OpenSealer(), nil }
 	}
+	if cfg.IsStopping == nil {
+		cfg.IsStopping = func() bool { return false }
+	}
 	if cfg.Ended == nil {
 		cfg.Ended = func() {}
 	}
@@ -259,7 +267,7 @@ func New(cfg Config) *API {
 	a := &API{cfg: cfg, reports: newReports(cfg.Logger), oidc: oidc.New(cfg.Now), leadershipAge: leadershipAge}
 	a.fleet = fleet.New(fleet.Config{
 		View:    func(ctx context.Context, level pb.Level) (state.View, error) { return a.view(ctx, level, nil) },
-		Propose: a.proposeNodeChange, Leader: a.cfg.Work, CheckKeepsRunning: a.checkKeepsRunning, FreeBytes: a.freeBytesOf,
+		Propose: a.proposeNodeChange, Leader: a.cfg.Work, JudgeStop: a.judgeStop, FreeBytes: a.freeBytesOf,
 	})
 	ofKeys := keys.Config{
 		View: func(ctx context.Context, level pb.Level) (state.View, error) { return a.view(ctx, level, nil) },

@@ -158,15 +158,3 @@ func tablesInUse(l *pb.Layout, counters *pb.Counters) []survival.Table {
 	}
 	return tables
 }
-
-// checkKeepsRunning refuses to stop a node without which the cluster would be unavailable.
-func (a *API) checkKeepsRunning(r state.Reader, node uint32) error {
-	c, err := a.readHardware(r, struct{}{})
-	if err != nil {
-		return err
-	}
-	if why := survival.WhyNotStop(*c, node); why != "" {
-		return protocol.Errorf(protocol.PreconditionFailed, "%s", why)
-	}
-	return nil
-}

@@ -157,7 +157,7 @@ var endpoints = []endpoint{
 	forBlockservers(protocol.PathNodeKeys, (*API).nodeKeys, inspects),
 	forBlockservers(protocol.PathRecipe, (*API).descriptor, inspects),
 	forOperators(protocol.PathNodeList, inFleet((*fleet.Verbs).NodeList), inspects, checkNodeListLevel),
-	forOperators(protocol.PathNodeStop, inFleet((*fleet.Verbs).NodeStop), inspects),
+	forOperators(protocol.PathNodeStop, inFleet((*fleet.Verbs).NodeStop), inspects, checkStopRequest).alsoFor(trust.Block),
 	forOperators(protocol.PathNodeSet, inFleet((*fleet.Verbs).NodeSet), operates),
 	forOperators(protocol.PathNodeRemove, inFleet((*fleet.Verbs).NodeRemove), operates),
 	forOperators(protocol.PathClusterSet, (*API).clusterSet, operates),

@@ -124,6 +124,12 @@ func forMetaservers[Q any, PQ request[Q], A rpc.Message](path string, handler fu
 	return e
 }
 
+// alsoFor returns e for the certificates of one more role.
+func (e endpoint) alsoFor(role trust.Roles) endpoint {
+	e.roles |= role
+	return e
+}
+
 // inFleet adapts a handler of package fleet.
 func inFleet[Q, A any](handler func(*fleet.Verbs, context.Context, Q) (A, error)) func(*API, context.Context, Q) (A, error) {
 	return func(a *API, ctx context.Context, q Q) (A, error) { return handler(a.fleet, ctx, q) }

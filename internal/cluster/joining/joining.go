@@ -11,6 +11,16 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
+// ErrNeedsToken is a cause of each error that a valid join token would end.
+var ErrNeedsToken = errors.New("the server needs a join token")
+
+// NeedToken returns err with its kind and its text, and with ErrNeedsToken as a further cause.
+func NeedToken(err error) error {
+	marked := *protocol.AsError(err)
+	marked.Err = errors.Join(ErrNeedsToken, marked.Err)
+	return &marked
+}
+
 // ProbeWrite syncs a small file in dir, or in the nearest folder above it that exists, and deletes it.
 func ProbeWrite(dir string) error {
 	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) && dir != filepath.Dir(dir) {

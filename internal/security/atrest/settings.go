@@ -20,19 +20,22 @@ type Keys struct {
 	Recovery *ecdh.PrivateKey
 }
 
+// The values of the attribute "code" in the lines of LogRotation. The log tells them even after the server has crashed.
+const RotationComplete, RotationIncomplete = "root-key-rotated", "root-key-not-rotated"
+
 // LogRotation tells the operator whether OldRoot is still needed, if there is one. Call it when [Folder.Update] has
 // succeeded for each folder that could be opened. left names the others.
 func (k Keys) LogRotation(log *slog.Logger, left []string) {
 	switch {
 	case k.OldRoot == nil:
 	case k.OldRoot.Name() == k.Root.Name():
-		log.Warn("keep the old root key: the new one is the same, so nothing was rotated", "root_key", k.Root.Name())
+		log.Warn("keep the old root key: the new one is the same, so nothing was rotated", "code", RotationIncomplete, "root_key", k.Root.Name())
 	case len(left) > 0:
 		log.Warn("keep the old root key: some folders may still need it; bring them back or give them up, and start with both keys again",
-			"old_root_key", k.OldRoot.Name(), "folders", strings.Join(left, "; "))
+			"code", RotationIncomplete, "old_root_key", k.OldRoot.Name(), "folders", strings.Join(left, "; "))
 	default:
 		log.Info("the rotation is complete: this server does not need the old root key any more; remove --old-root-key-file",
-			"root_key", k.Root.Name(), "old_root_key", k.OldRoot.Name())
+			"code", RotationComplete, "root_key", k.Root.Name(), "old_root_key", k.OldRoot.Name())
 	}
 }
 

@@ -7,32 +7,65 @@ import (
 	"strings"
 )
 
-// WhyNotStop says why the cluster would be unavailable while a node is stopped; empty if it would stay available. A
-// node of `ashlar server` stops together with the other nodes and the metaservers of its process. The reason names the
-// servers that are down in c. The caller cannot add them, because its own observation of them may differ.
-func WhyNotStop(c Cluster, id uint32) string {
-	at := slices.IndexFunc(c.Nodes, func(n Node) bool { return n.ID == id })
-	if at < 0 {
-		return ""
-	}
-	j := newJudge(c)
-	l, without := loss{nodes: []int{at}}, "without it"
+// Stop is what follows if some servers stop together.
+type Stop struct {
+	// Nodes has the ids of their nodes, and Metaservers indexes into Cluster.Metaservers. HasVoter means that one of these
+	// metaservers votes and responds.
+	Nodes       []uint32
+	Metaservers []int
+	HasVoter    bool
+	// Why says why the cluster would be unavailable without them, or is empty. It names the servers that are down. The
+	// caller cannot add them, because its own observation of them may differ.
+	Why string
+	// IsAlways means that the cluster would lack the same if all servers and links worked.
+	IsAlways bool
+}
+
+// JudgeStop judges the stop of these nodes and metaservers. A node of `ashlar server` stops together with the other nodes
+// and the metaservers of its process.
+func JudgeStop(c Cluster, nodes []uint32, metaservers []int) Stop {
+	l := c.pick(func(Metaserver) bool { return false }, func(n Node) bool { return slices.Contains(nodes, n.ID) })
+	l.metaservers = slices.Clone(metaservers)
+	without := "without it"
 	if slices.ContainsFunc(c.Metaservers, func(m Metaserver) bool { return m.Machine != "" }) {
-		l, without = c.processOf(c.Nodes[at]), "it stops only with the `ashlar server` of its machine, and without that"
+		without = "it stops only with the `ashlar server` of its machine, and without that"
+		for _, i := range l.nodes {
+			process := c.processOf(c.Nodes[i])
+			l.nodes, l.metaservers = append(l.nodes, process.nodes...), append(l.metaservers, process.metaservers...)
+		}
 	}
+	l.nodes, l.metaservers = distinct(l.nodes), distinct(l.metaservers)
+
+	s := Stop{Metaservers: l.metaservers}
+	for _, i := range l.nodes {
+		s.Nodes = append(s.Nodes, c.Nodes[i].ID)
+	}
+	s.HasVoter = slices.ContainsFunc(l.metaservers, func(i int) bool { return c.Metaservers[i].Voter && !c.Metaservers[i].Down })
+	if lack, causes := newJudge(c).findLack(l); lack != "" {
+		usually, _ := newJudge(c.withoutFaults()).findLack(l)
+		s.Why, s.IsAlways = without+" "+lack+causes, lack == usually
+	}
+	return s
+}
+
+// WhyNotStop is the Why of [JudgeStop] for one node.
+func WhyNotStop(c Cluster, id uint32) string { return JudgeStop(c, []uint32{id}, nil).Why }
+
+// findLack says what the cluster would lack without l, or returns "". causes has a clause for each fault that adds to it.
+func (j *judge) findLack(l loss) (lack, causes string) {
 	switch v := j.judgeLoss(l); {
 	case !v.hasLeader && len(l.metaservers) > 0:
-		return without + " the metaservers have no quorum" + c.nameSilentVoters()
+		return "the metaservers have no quorum", j.nameSilentVoters()
 	case !v.hasQuorum && j.hasQuorum(loss{}):
-		return fmt.Sprintf("%s too few blockservers are left for the write quorum of %d", without, c.Quorum) + c.nameSilentNodes() + c.nameDependents(l)
+		return fmt.Sprintf("too few blockservers are left for the write quorum of %d", j.Quorum), j.nameSilentNodes() + j.nameDependents(l)
 	case !v.hasGateways:
-		return without + " a gateway reaches no metaserver" + c.nameDependents(l)
+		return "a gateway reaches no metaserver", j.nameDependents(l)
+	case j.UnheardGateway != "" && len(l.metaservers) > 0:
+		return "a gateway may reach no metaserver", "; the gateway " + j.UnheardGateway + " has not reported its links to the new leader yet"
 	case v.blocks == lost && len(l.nodes) > 1: // the log counts the blocks that need a single node
-		return without + " some blocks cannot be read" + c.nameSilentNodes()
-	case c.UnheardGateway != "" && len(l.metaservers) > 0:
-		return without + " a gateway may reach no metaserver; the gateway " + c.UnheardGateway + " has not reported its links to the new leader yet"
+		return "some blocks cannot be read", j.nameSilentNodes()
 	}
-	return ""
+	return "", ""
 }
 
 // nameSilentNodes returns a clause for each node that is down, and for each gateway that misses one.

@@ -3,8 +3,8 @@
 //
 // This package serves Ashlar's own servers. It is not part of the SDK.
 //
-// The package does no I/O, and decides nothing about the safety of data: it informs `ashlar status` and `ashlar node
-// may-stop`.
+// The package does no I/O, and decides nothing about the safety of data: it informs `ashlar status`, and the
+// decision whether servers may stop.
 //
 // Invariants, by name:
 //
@@ -108,15 +108,22 @@ func Usually(c Cluster) *pb.Survival {
 		slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.Down && n.hasUnknownDisk() }) {
 		return nil
 	}
-	c.Metaservers, c.Nodes, c.Stored, c.FewestCopies = slices.Clone(c.Metaservers), slices.Clone(c.Nodes), nil, 0
-	c.Striped, c.BrokenLinks, c.Gateways, c.Dependents, c.UnheardGateway = nil, nil, nil, nil, ""
+	c.Stored, c.Striped, c.FewestCopies = nil, nil, 0
+	return Now(c.withoutFaults())
+}
+
+// withoutFaults returns c with all servers and links working.
+func (c *Cluster) withoutFaults() Cluster {
+	whole := *c
+	whole.Metaservers, whole.Nodes = slices.Clone(c.Metaservers), slices.Clone(c.Nodes)
+	whole.BrokenLinks, whole.Gateways, whole.Dependents, whole.UnheardGateway = nil, nil, nil, ""
 	for i := range c.Metaservers {
-		c.Metaservers[i].Down = false
+		whole.Metaservers[i].Down = false
 	}
 	for i := range c.Nodes {
-		c.Nodes[i].Down, c.Nodes[i].Doubtful = false, false
+		whole.Nodes[i].Down, whole.Nodes[i].Doubtful = false, false
 	}
-	return Now(c)
+	return whole
 }
 
 // Now returns the cluster's current fault tolerance, assuming that the servers that are down never return.

@@ -218,3 +218,28 @@ func TestHostOf(t *testing.T) {
 		}
 	}
 }
+
+func TestAStopSaysWhetherWaitingHelps(t *testing.T) {
+	breakLink := func(c *Cluster) {
+		withoutLabels(c)
+		c.BrokenLinks = [][2]int{{1, 2}}
+	}
+	for name, c := range map[string]struct {
+		cluster  Cluster
+		want     string
+		isAlways bool
+	}{
+		"one of three":  {build("VN VN VN", 3, 2, withoutLabels), "", false},
+		"the only one":  {build("VN N N", 3, 2, withoutLabels), "no quorum", true},
+		"a silent one":  {build("VN VN vN", 3, 2, withoutLabels), "no quorum", false},
+		"a broken link": {build("VN VN VN", 3, 2, breakLink), "cannot reach each other", false},
+	} {
+		s := JudgeStop(c.cluster, nil, []int{0})
+		if !strings.Contains(s.Why, c.want) || (s.Why == "") != (c.want == "") || s.IsAlways != c.isAlways || len(s.Nodes) > 0 {
+			t.Errorf("%s: %+v", name, s)
+		}
+	}
+	if s := JudgeStop(build("VN,N VN,N VN,N", 3, 2, nil), []uint32{3}, nil); !slices.Equal(s.Nodes, []uint32{3, 4}) || !s.HasVoter {
+		t.Errorf("a node of `ashlar server` stops with %+v", s)
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/cluster/joining"
 	"github.com/ashlar/ashlar/internal/network/resolve"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/metaserver/authority"
@@ -175,8 +176,8 @@ func (k *Keeper) BeginJoin(ctx context.Context, shown []*x509.Certificate) (end 
 	k.joins.RLock()
 	r, err := k.readReplacement(ctx, pb.Level_LEVEL_LINEARIZABLE)
 	if err == nil && len(r.row.GetCertificates()) < 2 && !slices.ContainsFunc(shown[1:], k.Authority().Certificates()[0].Equal) {
-		err = protocol.Errorf(protocol.InvalidArgument,
-			"the cluster has replaced its CA while this metaserver was joining; delete its folder, and start it with a new --token")
+		err = joining.NeedToken(protocol.Errorf(protocol.InvalidArgument,
+			"the cluster has replaced its CA while this metaserver was joining; delete its folder, and start it with a new --token"))
 	}
 	if err != nil {
 		k.joins.RUnlock()

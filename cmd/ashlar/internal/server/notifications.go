@@ -53,6 +53,7 @@ func (s *runningServer) handleCheckups() {
 	control.Handle(&s.control, monitor.PathReport, func(ctx context.Context, _ struct{}) (monitor.Report, error) {
 		return s.machine.Monitor().Report(ctx), nil
 	})
+	s.machine.Monitor().HandleStop(&s.control, &s.announcement)
 	control.Handle(&s.control, notify.PathTest, func(ctx context.Context, _ struct{}) ([]notify.Result, error) {
 		return s.cfg.Notifier.Test(ctx, s.machine.Name()), nil
 	})

@@ -117,7 +117,7 @@ type Started struct {
 // Run runs the server until ctx is done.
 func Run(ctx context.Context, cfg Config) error {
 	s := &runningServer{cfg: cfg, logger: cfg.Machine.Logger, record: cfg.Machine.Recall()}
-	s.cfg.Machine.ShareLogin = s.shareLogin
+	s.cfg.Machine.ShareLogin, s.cfg.Machine.IsStopping = s.shareLogin, s.isStopping
 	ctx, stop := s.delayStop(ctx)
 	defer stop()
 	cfg.Notifier.RecordStart(ctx)
@@ -150,6 +150,8 @@ type runningServer struct {
 	opened  atomic.Pointer[machine.Machine]
 	// stopPhase is a string once the server has got a signal (stop.go).
 	stopPhase atomic.Value
+	// announcement is made by `ashlar service`.
+	announcement monitor.Announcement
 }
 
 func (s *runningServer) s3Address() string {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 )
 
@@ -20,6 +21,10 @@ const neighborTimeout, neighborPause = 5 * time.Second, time.Second
 func (s *runningServer) readStopPhase() string {
 	phase, _ := s.stopPhase.Load().(string)
 	return phase
+}
+
+func (s *runningServer) isStopping() bool {
+	return s.announcement.IsMade() || s.readStopPhase() == phaseLeaving
 }
 
 // delayStop returns a context that ends after ctx, as soon as this machine may stop (stop_rule.go).
@@ -39,11 +44,7 @@ func (s *runningServer) delayStop(ctx context.Context) (context.Context, context
 }
 
 func (s *runningServer) awaitOtherMachines(ctx context.Context, m *machine.Machine) {
-	facts := stopFacts{
-		limit:         s.cfg.StopWait,
-		isDispensable: func() bool { return m.IsDispensable(ctx) },
-		isNeededNow:   func() bool { return m.IsNeededNow(ctx) },
-	}
+	facts := stopFacts{limit: s.cfg.StopWait, askLeader: func() (monitor.StopAnswer, error) { return m.Monitor().AskToStop(ctx) }}
 	_, port, _ := net.SplitHostPort(s.s3Address()) // With an invalid address, the server has ended already.
 	last, logged := time.Now(), ""
 	for {

@@ -3,11 +3,14 @@ package server
 import (
 	"slices"
 	"time"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 )
 
 // An orchestrator may stop a machine although the cluster needs it: Kubernetes restarts a pod while another one is down,
 // and Karpenter deletes all pods at once. So with Config.StopWait, a signalled server keeps serving until the other
 // machines pass their check for redundancy. It asks them and not only the leader, because only they know their own disks.
+// Without an answer from a leader, they alone decide.
 //
 // A server that finds no obstacle announces that it leaves, and then asks again. So of two servers that try at once, at
 // least one sees the announcement of the other, and withdraws its own.
@@ -43,8 +46,8 @@ func (n neighbor) mayBeUp() bool { return n.responds || n.isUnresolved }
 type stopFacts struct {
 	others                      []neighbor
 	hasRedundancy, hasAnnounced bool
-	// isDispensable and isNeededNow ask the leader, so they are called only if they matter.
-	isDispensable, isNeededNow func() bool
+	// askLeader is called only if its answer matters.
+	askLeader func() (monitor.StopAnswer, error)
 	// limit is Config.StopWait, and waited the time since the signal.
 	limit, waited time.Duration
 	// noneRunsFor is the time since another machine was last seen to keep running, and aloneFor since one was seen at all.
@@ -105,14 +108,19 @@ func (f *stopFacts) findObstacle() string {
 			return n.host + " stops first"
 		}
 	}
-	if lacking := slices.IndexFunc(f.others, func(n neighbor) bool { return !n.hasRedundancy }); lacking >= 0 {
-		if !f.hasRedundancy && f.isDispensable() {
-			return ""
+	lacking := slices.IndexFunc(f.others, func(n neighbor) bool { return !n.hasRedundancy })
+	switch {
+	case lacking >= 0:
+		if !f.hasRedundancy {
+			if answer, err := f.askLeader(); err == nil && !answer.MustWait() {
+				return ""
+			}
 		}
 		return f.others[lacking].host + " lacks a disk, its copies or its vote, or cannot serve"
-	}
-	if len(f.others) > 0 && f.hasRedundancy && f.isNeededNow() {
-		return "the other machines run, but have no quorum without this one now"
+	case len(f.others) > 0 && f.hasRedundancy:
+		if answer, _ := f.askLeader(); answer.MustWait() {
+			return answer.Why
+		}
 	}
 	return ""
 }

@@ -38,8 +38,7 @@ type modelWorld struct {
 }
 
 func newStopFacts(hasAnnounced bool) stopFacts {
-	no := func() bool { return false }
-	return stopFacts{limit: week, hasRedundancy: true, hasAnnounced: hasAnnounced, isDispensable: no, isNeededNow: no}
+	return stopFacts{limit: week, hasRedundancy: true, hasAnnounced: hasAnnounced, askLeader: leaderSays(true)}
 }
 
 // advance takes the next step of machine i, whose facts have been the same for this long.
@@ -134,7 +133,7 @@ func TestHowLongAStopWaits(t *testing.T) {
 				want, after = stopWithCluster, 10*time.Minute
 			}
 			facts := newStopFacts(true)
-			facts.isNeededNow = func() bool { return isNeeded }
+			facts.askLeader = leaderSays(!isNeeded)
 			facts.observe(others, after)
 			if step, why := facts.decide(); after > 0 && (step != keepServing || why == "") {
 				t.Errorf("with %+v, the step after %v is %d, because %q", others, after, step, why)
@@ -160,7 +159,7 @@ func TestAMachineThatReturnsRenewsTheWait(t *testing.T) {
 
 func TestAMachineWithAFailedDiskRestartsAlthoughItIsNeeded(t *testing.T) {
 	facts := newStopFacts(true)
-	facts.hasRedundancy, facts.isNeededNow = false, func() bool { return true }
+	facts.hasRedundancy, facts.askLeader = false, leaderSays(false)
 	facts.observe([]neighbor{modelRuns.asNeighbor(), modelRuns.asNeighbor()}, 0)
 	if step, why := facts.decide(); step != stopSafely {
 		t.Errorf("the step is %d, because %q", step, why)

@@ -1,9 +1,35 @@
 package server
 
 import (
+	"errors"
 	"strings"
 	"testing"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 )
+
+func leaderSays(mayStop bool) func() (monitor.StopAnswer, error) {
+	return func() (monitor.StopAnswer, error) {
+		if mayStop {
+			return monitor.StopAnswer{}, nil
+		}
+		return monitor.StopAnswer{Why: "it is needed"}, nil
+	}
+}
+
+func TestAStopWaitsOnlyForANoThatPasses(t *testing.T) {
+	facts := stopFacts{others: []neighbor{{responds: true, hasRedundancy: true}}, hasRedundancy: true}
+	for _, facts.askLeader = range []func() (monitor.StopAnswer, error){
+		func() (monitor.StopAnswer, error) {
+			return monitor.StopAnswer{Why: "it has the only voter", IsAlwaysNeeded: true}, nil
+		},
+		func() (monitor.StopAnswer, error) { return monitor.StopAnswer{}, errors.New("there is no leader") },
+	} {
+		if why := facts.findObstacle(); why != "" {
+			t.Error(why)
+		}
+	}
+}
 
 func TestStopObstacles(t *testing.T) {
 	// Another machine has - if it is down, ! if it lacks its redundancy, . if it waits to stop, and > if it leaves.
@@ -13,7 +39,8 @@ func TestStopObstacles(t *testing.T) {
 		want                   string
 	}{
 		{"", true, false, ""},
-		{"a c", true, false, ""},
+		{"a c", true, true, ""},
+		{"a c", true, false, "it is needed"},
 		{"a c", false, false, ""},
 		{"a- c", true, true, "a does not respond"},
 		{"a! c-", false, true, "c does not respond"},
@@ -36,7 +63,7 @@ func TestStopObstacles(t *testing.T) {
 		}
 		facts := stopFacts{
 			others: others, hasRedundancy: c.hasRedundancy,
-			isDispensable: func() bool { return c.mayStop }, isNeededNow: func() bool { return false },
+			askLeader: leaderSays(c.mayStop),
 		}
 		got := facts.findObstacle()
 		if (got == "") != (c.want == "") || !strings.HasPrefix(got, c.want) {

@@ -20,9 +20,8 @@ func nodeMaintenanceCommand(a *app.App) *cobra.Command {
 	})
 	cmd.Long = "maintenance tells the cluster that you are going to stop a node for a while. Clients then use this\n" +
 		"node only if they have to, and the cluster does not re-replicate its blocks on other nodes.\n\n" +
-		"maintenance is refused while another node is down, unresponsive or in maintenance, while a node still\n" +
-		"has to list its files, and if blocks would be left with too few copies. The check and the change\n" +
-		"are atomic, so two operators cannot both get permission."
+		"maintenance is refused while `ashlar node may-stop` says no, as it does while another node is in\n" +
+		"maintenance. Two operators cannot both get permission."
 	cmd.Example = "  ashlar node maintenance 3\n  ashlar node maintenance 3 --end"
 	cmd.Flags().BoolVar(&end, "end", false, "end the maintenance")
 	cmd.Flags().BoolVar(&risk, "accept-risk", false, "begin the maintenance in spite of the risk")

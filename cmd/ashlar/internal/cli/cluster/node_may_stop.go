@@ -30,7 +30,8 @@ func nodeMayStopCommand(a *app.App) *cobra.Command {
 	})
 	cmd.Long = "may-stop says whether you can stop a node now without a risk. It exits with 0 for yes and with 4\n" +
 		"for no. If blocks would be left with too few copies, it lists them. The result is valid only for\n" +
-		"this moment. `ashlar node maintenance` makes the same check and reserves the permission.\n\n" +
+		"this moment. `ashlar node maintenance` makes the same check and reserves the permission.\n" +
+		"Copies that clients are still writing are no reason for a no, if they arrive within seconds.\n\n" +
 		"The result is also no if the cluster would stop. A node of `ashlar server` stops with the whole\n" +
 		"process, so the result is for all disks and metaservers of that machine.\n\n" +
 		"A stripe of the erasure code K+M with all its shards counts as M+1 copies."

@@ -100,6 +100,7 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 			return single.run(cmd, a, func(ctx context.Context, p *role.Process) error {
 				metrics := p.NewMetrics()
 				cfg.Beside, cfg.OtherMetrics = p.WatchBlockserver, func() prometheus.Gatherer { return metrics }
+				cfg.IsStopping = p.IsStopping
 				p.HandleForget()
 				return p.ServeOnDisks(ctx, cfg.Format, func() (err error) {
 					if err := p.CheckJoin(ctx, start.ReadCluster(), start.Folders, cfg.Token); err != nil {

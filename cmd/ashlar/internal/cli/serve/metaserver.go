@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -13,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
@@ -148,14 +150,15 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 	// Do not print a recovery key unless the output is a terminal: other output may end up in a log that others can
 	// read.
 	m.cfg.NoRecoveryKey = !terminal.IsTerminal(a.Out)
-	m.cfg.Invite = func(i metaserver.Invitation) {
-		printInvitation(a.Out, i, m.cfg.Keys.Root != nil)
-		if m.cfg.Keys.Root != nil {
-			_, _ = fmt.Fprintf(a.Out, "The cluster requires encryption: give each server a root key, with --root-key-file.\n%s\n\n", cmdutil.RootKeyHelp)
-			if i.LacksRecoveryKey {
-				m.cfg.Logger.Warn("no recovery key opens the folders, so their data is lost with the root key; log in and run `ashlar cluster recovery-key` now")
-			}
+	var invited atomic.Pointer[invitation]
+	m.cfg.Invite = func(offer metaserver.Invitation) {
+		i := invitation{Invitation: offer, IsEncrypted: m.cfg.Keys.Root != nil}
+		_, _ = fmt.Fprint(a.Out, i.describe(byHand))
+		if i.IsEncrypted && i.LacksRecoveryKey {
+			m.cfg.Logger.Warn("no recovery key opens the folders, so their data is lost with the root key; log in and run `ashlar cluster recovery-key` now")
 		}
+		i.RecoveryKey = "" // It is shown only once.
+		invited.Store(&i)
 	}
 	m.cfg.FindReadableBackup = recovery.FindReadableBackup
 	if m.recoveryKey != "" {
@@ -173,6 +176,7 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 	}
 	single := singleRole{Start: start, rootKey: m.rootKey, notify: m.notify, ledger: m.cfg.AdminListen, logger: logger, badHost: badHost}
 	return single.run(cmd, a, func(ctx context.Context, p *role.Process) error {
+		control.Handle(p.Control(), pathInvitation, func(context.Context, struct{}) (*invitation, error) { return invited.Load(), nil })
 		return p.ServeOnDisks(ctx, m.format || m.cfg.RestoreFrom != "", func() error {
 			if err := p.CheckJoin(ctx, start.ReadCluster(), start.Folders, m.cfg.Token); err != nil {
 				return err
@@ -200,6 +204,7 @@ func (m *metaserverFlags) serve(ctx context.Context, a *app.App, p *role.Process
 	if m.cfg.Keys, err = loadRoleKeys(ctx, a, m.rootKey, withoutStores(m.cfg.Dir), m.cfg.Logger); err != nil {
 		return err
 	}
+	m.cfg.IsStopping = p.IsStopping
 	return server.ExplainPort(metaserver.Run(ctx, m.cfg), server.ListenFlag{Name: "client-listen", Address: m.cfg.ClientListen},
 		server.ListenFlag{Name: "raft-listen", Address: m.cfg.RaftListen}, server.ListenFlag{Name: "admin-listen", Address: m.cfg.AdminListen})
 }

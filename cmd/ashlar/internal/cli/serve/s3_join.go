@@ -52,10 +52,10 @@ func (l *gatewayLogin) path() string { return filepath.Join(l.dir, join.FileName
 func (l *gatewayLogin) prepare(configFile string) (err error) {
 	if l.token != "" {
 		if len(l.addresses) == 0 {
-			return protocol.Errorf(protocol.InvalidArgument, "--token needs --join with the admin address of a metaserver, such as 10.0.0.1:7430")
+			return joining.NeedToken(protocol.Errorf(protocol.InvalidArgument, "--token needs --join with the admin address of a metaserver, such as 10.0.0.1:7430"))
 		}
 		if _, err := join.ParseToken(l.token); err != nil {
-			return server.BlameFlag("token", err)
+			return joining.NeedToken(server.BlameFlag("token", err))
 		}
 	}
 	if l.dir == "" {
@@ -191,5 +191,5 @@ func (l *gatewayLogin) enroll(ctx context.Context, why error) error {
 }
 
 func adviseToRejoin(why error) error {
-	return protocol.Errorf(protocol.KindOf(why), "%s; %s", protocol.AsError(why).Detail, rejoinAdvice)
+	return joining.NeedToken(protocol.Errorf(protocol.KindOf(why), "%s; %s", protocol.AsError(why).Detail, rejoinAdvice))
 }

@@ -42,8 +42,8 @@ func ServiceCommand(a *app.App) *cobra.Command {
 			"ashlar-ROLE with them. When that serves, it stores them in /etc/ashlar/ROLE.env, where other settings stay,\n" +
 			"and enables the unit at boot. Run it as root, after installing the package.\n\n" +
 			"A line that changes nothing restarts nothing, unless the program was replaced. A restart is refused while\n" +
-			"another server is down and the cluster needs this one. If the server fails, service shows its log, and\n" +
-			"starts it as it was before.\n\n" +
+			"`ashlar node may-stop` would say no for a reason that passes, such as another restart. If the server fails,\n" +
+			"service shows its log, and starts it as it was before.\n\n" +
 			"Flags for one start are not stored: --bootstrap, --token, --format, --old-root-key-file, and those of a\n" +
 			"restore or a recovery. The service's user gets the root key and the mounted disks.",
 		Example: "  ashlar service server /srv/disk1 /srv/disk2 --listen host1\n" +
@@ -217,8 +217,8 @@ func (s *roleService) refuseUnitVariables(u *advice.Unit) error {
 
 func (s *roleService) hasServed() bool {
 	folders, _ := s.listFolders(s.wanted()) // giveFolders reports the error
-	hasServed := func(r monitor.Record) bool { return r.HasServed }
-	return slices.ContainsFunc(monitor.ReadRoles(app.MemoryIn(s.home())), hasServed) || disks.HasAnyStore(append(folders, s.home()+"/data"))
+	hasServed := func(r monitor.Record) bool { return r.Role != "" && r.HasServed }
+	return slices.ContainsFunc(monitor.ReadRecords(app.MemoryIn(s.home())), hasServed) || disks.HasAnyStore(append(folders, s.home()+"/data"))
 }
 
 // isEmpty reports whether the line has no arguments, and the settings are those of the package.
@@ -233,7 +233,9 @@ func (s *roleService) isEmpty() bool {
 
 // restart starts the unit with the line, and waits for the result.
 func (s *roleService) restart(ctx context.Context) error {
-	if err := s.checkRestart(ctx); err != nil {
+	announced, withdraw := context.WithCancel(ctx)
+	defer withdraw()
+	if err := s.checkRestart(announced); err != nil {
 		return err
 	}
 	if err := s.giveRootKey(ctx); err != nil {
@@ -289,7 +291,7 @@ func (s *roleService) undo(ctx context.Context, cause error) error {
 	log := s.unit.readLog(ctx, s.began)
 	s.app.Screen.Notef("%s", stepsInLog.ReplaceAllString(log, ""))
 	state := "its settings are as before"
-	if s.isRotating() && s.readRotation(ctx) != "" {
+	if s.isRotating() && s.readRotation(ctx).line != "" {
 		state += ", except that its folders have the new root key already"
 		err = errors.Join(err, s.store(s.listRootKeySettings()))
 	}
@@ -332,8 +334,7 @@ func (s *roleService) forgetFailedStart(ctx context.Context) {
 		return
 	}
 	defer home.Close()
-	memory := app.MemoryIn(s.home())
-	for _, r := range slices.Concat(monitor.ReadRoles(memory), monitor.ListRefused(memory)) {
+	for _, r := range monitor.ReadRecords(app.MemoryIn(s.home())) {
 		if name, err := filepath.Rel(s.home(), r.File); err == nil && !r.HasServed {
 			_ = home.Remove(name) // `ashlar doctor` says how to delete it
 		}
@@ -353,9 +354,9 @@ type serviceStarted struct {
 func (s *roleService) report(ctx context.Context) error {
 	started := serviceStarted{Unit: string(s.unit), Settings: s.file(), Restarted: !s.began.IsZero()}
 	if started.Restarted && s.isRotating() {
-		if said := s.readRotation(ctx); !strings.Contains(said, rotationComplete) {
+		if said := s.readRotation(ctx); !said.isComplete {
 			return protocol.Errorf(protocol.PreconditionFailed, "%s serves, but its root key is not rotated: %s",
-				s.unit, cmp.Or(said, "the journal does not confirm it, so keep the old key"))
+				s.unit, cmp.Or(said.line, "the journal does not confirm it, so keep the old key"))
 		}
 	}
 	// Only a running metaserver can end this state, so the line is not undone.
@@ -381,36 +382,17 @@ func (s *roleService) report(ctx context.Context) error {
 	return nil
 }
 
-// awaitInvitation returns what printInvitation has written to the journal, with lines that set up services; or "".
+// awaitInvitation returns the lines that set up the other services of a new cluster, or "".
 func (s *roleService) awaitInvitation(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, maxInvitationWait)
 	defer cancel()
 	for {
-		invitation := findInvitation(s.unit.readLog(ctx, s.began))
-		if invitation != "" || !sleep.For(ctx, pollServiceEvery) {
-			return invitation
+		var made *invitation
+		if s.read(ctx, pathInvitation, &made) == nil && made != nil {
+			return made.describe(asServices)
+		}
+		if !sleep.For(ctx, pollServiceEvery) {
+			return ""
 		}
 	}
-}
-
-var asService = strings.NewReplacer(
-	"  ashlar metaserver --dir DIR", "  ashlar service metaserver",
-	"  ashlar blockserver --data DIR", "  ashlar service blockserver --data "+disksFolder+"DISK/blocks",
-	"  ashlar s3", "  ashlar service s3",
-	"--root-key-file FILE", "--root-key-file "+settingsFolder+"root.key",
-)
-
-// findInvitation returns "" unless the log has a whole invitation.
-func findInvitation(log string) (invitation string) {
-	start := strings.Index(log, "The cluster runs.")
-	if start < 0 || !strings.Contains(log[start:], "  ashlar login ") {
-		return ""
-	}
-	for line := range strings.Lines(log[start:] + "\n") {
-		isLogLine := strings.HasPrefix(line, "time=") || strings.HasPrefix(line, "{")
-		if !isLogLine && !strings.HasPrefix(line, "Started ") {
-			invitation += asService.Replace(line)
-		}
-	}
-	return "\n" + invitation
 }

@@ -3,8 +3,10 @@ package serve
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"net"
 	"os"
 	"slices"
@@ -35,22 +37,37 @@ const (
 	maxCheckWait, checkEvery = 15 * time.Second, time.Second
 )
 
-// readFacts asks the running server what it knows of itself and of its cluster.
-func (s *roleService) readFacts(ctx context.Context) (diagnosis.Facts, error) {
-	ctx, cancel := context.WithTimeout(ctx, maxReportWait)
-	defer cancel()
-	sockets := slices.Collect(maps.Values(monitor.ListRunning(app.MemoryIn(s.home()))))
+// listSockets returns where package control may reach the running server.
+func (s *roleService) listSockets() []string {
 	if s.role == "server" {
-		sockets = app.ListServiceLogins()
+		return app.ListServiceLogins()
 	}
+	return slices.Collect(maps.Values(monitor.ListRunning(app.MemoryIn(s.home()))))
+}
+
+// ask sends a command to the running server with send, which is control.Call or control.Hold.
+func (s *roleService) ask(ctx context.Context, send func(context.Context, string, string, any, any) error, path string, response any) error {
 	err := control.ErrNoServer
-	for _, socket := range sockets {
-		var report monitor.Report
-		if err = control.Call(ctx, socket, monitor.PathReport, struct{}{}, &report); err == nil {
-			return report.Facts(), nil
+	for _, socket := range s.listSockets() {
+		if err = send(ctx, socket, path, struct{}{}, response); !errors.Is(err, control.ErrNoServer) {
+			break
 		}
 	}
-	return diagnosis.Facts{}, err
+	return err
+}
+
+// read is ask for a command that changes nothing.
+func (s *roleService) read(ctx context.Context, path string, response any) error {
+	ctx, cancel := context.WithTimeout(ctx, maxReportWait)
+	defer cancel()
+	return s.ask(ctx, control.Call, path, response)
+}
+
+// readFacts asks the running server what it knows of itself and of its cluster.
+func (s *roleService) readFacts(ctx context.Context) (diagnosis.Facts, error) {
+	var report monitor.Report
+	err := s.read(ctx, monitor.PathReport, &report)
+	return report.Facts(), err
 }
 
 // runsAsAsked reports whether a restart would change nothing. It trusts the environment of the process, because the file
@@ -60,7 +77,7 @@ func (s *roleService) runsAsAsked(ctx context.Context) bool {
 	if err != nil || !s.former.isActive || hasReplacedProgram(s.former.pid) {
 		return false
 	}
-	if s.isRotating() && !strings.Contains(s.readRotation(ctx), rotationComplete) {
+	if s.isRotating() && !s.readRotation(ctx).isComplete {
 		return false
 	}
 	running := map[string]string{}
@@ -128,11 +145,12 @@ func isTokenOf(ctx context.Context, text string, status *pb.ClusterStatus) bool 
 	})
 }
 
-// repeatCheck returns the last error of check, unless that passes in time.
+// repeatCheck returns the last error of check, unless that passes in time. The random part of its pause lets one line go
+// first, if two have withdrawn their stops.
 func repeatCheck(ctx context.Context, check func() error) error {
 	for deadline := time.Now().Add(maxCheckWait); ; {
 		err := check()
-		if err == nil || time.Now().After(deadline) || !sleep.For(ctx, checkEvery) {
+		if err == nil || time.Now().After(deadline) || !sleep.For(ctx, checkEvery+rand.N(checkEvery)) {
 			return err
 		}
 	}
@@ -158,7 +176,8 @@ func (s *roleService) findOmittedDisk() string {
 	return ""
 }
 
-// checkRestart refuses to stop a server that serves, if that would harm the cluster.
+// checkRestart refuses to stop a server that serves, if that would harm the cluster. Otherwise no other server is allowed
+// to stop until ctx is done.
 func (s *roleService) checkRestart(ctx context.Context) error {
 	if !s.former.isServing() || s.role == "s3" {
 		return nil
@@ -167,16 +186,40 @@ func (s *roleService) checkRestart(ctx context.Context) error {
 	if dir := s.findOmittedDisk(); dir != "" {
 		return protocol.Errorf(protocol.PreconditionFailed, "%s has data in %s, which this line leaves out; name the folders of all disks. Nothing was changed", s.unit, dir)
 	}
-	return repeatCheck(ctx, func() error {
-		facts, err := s.readFacts(ctx)
-		if err != nil {
-			return protocol.Errorf(protocol.PreconditionFailed, "%s does not say whether it may stop, so nothing was changed. %s", s.unit, override)
-		}
-		if why := facts.FindRestartObstacle(facts.DialOthers(ctx, maxDialWait)); why != "" {
-			return protocol.Errorf(protocol.PreconditionFailed, "%s may not restart now, so nothing was changed: %s. Start what is down first. %s", s.unit, why, override)
-		}
+	err := repeatCheck(ctx, func() error { return s.askToStop(ctx) })
+	// A cluster without a leader does not serve, and this restart may be what it needs.
+	if err == nil || errors.Is(err, errNoLeader) {
+		return ctx.Err()
+	}
+	return protocol.Errorf(protocol.PreconditionFailed, "%s may not restart now, so nothing was changed: %w. Run this line again when that has passed. %s", s.unit, err, override)
+}
+
+var errNoLeader, errNoAnswer = errors.New("the cluster has no leader"), errors.New("it does not say whether it may stop")
+
+// askToStop makes the server announce its stop, and ask the leader. After a yes, the announcement lasts until ctx is done.
+func (s *roleService) askToStop(ctx context.Context) error {
+	announced, withdraw := context.WithCancel(ctx)
+	timeout := time.AfterFunc(maxReportWait, withdraw)
+	var answer monitor.StopAnswer
+	failure := s.ask(announced, control.Hold, monitor.PathStop, &answer)
+	if timeout.Stop() && failure == nil && !answer.MustWait() {
 		return nil
-	})
+	}
+	withdraw()
+	if answer.MustWait() {
+		return errors.New(answer.Why)
+	}
+	facts, err := s.readFacts(ctx)
+	switch {
+	case err == nil && !facts.IsFromLeader():
+		return errNoLeader
+	case err != nil || protocol.KindOf(failure) != protocol.Unsupported:
+		return errNoAnswer
+	}
+	if why := facts.FindMissingServer(ctx, maxDialWait); why != "" {
+		return errors.New(why)
+	}
+	return nil
 }
 
 // checkResult fails if the server serves, but not as the line has asked.

@@ -9,13 +9,17 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 )
 
-// rotationComplete and rotationIncomplete begin the messages of atrest.Keys.LogRotation.
-const rotationComplete, rotationIncomplete = "the rotation is complete", "keep the old root key"
-
-// maxRotationLog bounds the bytes of a log that are searched for those messages, from the server's start.
+// maxRotationLog bounds the bytes of a log that are searched for the result of a rotation, from the server's start.
 const maxRotationLog = 64 << 20
+
+// rotation is what a server has logged about the rotation of its root key. The zero value means nothing.
+type rotation struct {
+	isComplete bool
+	line       string
+}
 
 func (s *roleService) isRotating() bool { return s.once["old-root-key-file"] != "" }
 
@@ -28,8 +32,8 @@ func (s *roleService) listRotationSettings() serviceSettings {
 	return serviceSettings{{name: level, value: "info"}}
 }
 
-// readRotation returns what the server has logged about the rotation since its last start, or "".
-func (s *roleService) readRotation(ctx context.Context) string {
+// readRotation returns what the server has logged about the rotation since its last start.
+func (s *roleService) readRotation(ctx context.Context) rotation {
 	_, _ = runProgram(ctx, "journalctl", "--sync") // without it, the last lines may be missing
 	args := []string{"--output", "cat", "_SYSTEMD_INVOCATION_ID=" + s.former.invocation}
 	if !s.began.IsZero() {
@@ -38,22 +42,22 @@ func (s *roleService) readRotation(ctx context.Context) string {
 	journal := exec.CommandContext(ctx, "journalctl", args...)
 	log, err := journal.StdoutPipe()
 	if err != nil || journal.Start() != nil {
-		return ""
+		return rotation{}
 	}
 	defer func() { _, _ = log.Close(), journal.Wait() }()
 	return findRotation(io.LimitReader(log, maxRotationLog))
 }
 
 // findRotation prefers a warning, because each part of `ashlar server` may log its own result.
-func findRotation(log io.Reader) (said string) {
+func findRotation(log io.Reader) (said rotation) {
 	lines := bufio.NewScanner(log)
 	lines.Buffer(nil, maxRotationLog)
 	for lines.Scan() {
 		switch line := lines.Text(); {
-		case strings.Contains(line, rotationIncomplete):
-			return line
-		case strings.Contains(line, rotationComplete):
-			said = line
+		case strings.Contains(line, atrest.RotationIncomplete):
+			return rotation{line: line}
+		case strings.Contains(line, atrest.RotationComplete):
+			said = rotation{isComplete: true, line: line}
 		}
 	}
 	return said

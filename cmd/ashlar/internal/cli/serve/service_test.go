@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/internal/health/advice"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -221,13 +223,20 @@ func TestServiceRefusesWhatItsUnitOverrules(t *testing.T) {
 
 func TestTheResultOfARotationIsFound(t *testing.T) {
 	noise := strings.Repeat("level=DEBUG\n", 10*maxLogLines)
-	for log, want := range map[string]string{
-		noise:                           "",
-		rotationComplete + "\n" + noise: rotationComplete,
-		rotationIncomplete + "\n" + rotationComplete + "\n" + noise: rotationIncomplete,
+	// The lines come from the code that writes them.
+	logRotation := func(left ...string) string {
+		var log strings.Builder
+		atrest.Keys{Root: atrest.NewRootKey(), OldRoot: atrest.NewRootKey()}.LogRotation(slog.New(slog.NewJSONHandler(&log, nil)), left)
+		return strings.TrimSpace(log.String())
+	}
+	complete, incomplete := logRotation(), logRotation("/disk")
+	for log, want := range map[string]rotation{
+		noise:                   {},
+		complete + "\n" + noise: {isComplete: true, line: complete},
+		incomplete + "\n" + complete + "\n" + noise: {line: incomplete},
 	} {
 		if got := findRotation(strings.NewReader(log)); got != want {
-			t.Errorf("%q is not %q", got, want)
+			t.Errorf("%+v is not %+v", got, want)
 		}
 	}
 	s := roleService{serviceLine: mustParseService(t, "blockserver", "--old-root-key-file", "/old"), stored: "ASHLAR_LOG_LEVEL=error\n"}

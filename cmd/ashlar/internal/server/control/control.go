@@ -23,6 +23,8 @@ const (
 	maxBody = 16 << 20
 	// headerTimeout bounds the wait for the header of a request.
 	headerTimeout = 10 * time.Second
+	// holdHeader marks a request of Hold.
+	holdHeader = "Ashlar-Hold"
 )
 
 // ErrNoServer is the cause if no server listens beside a login file.
@@ -39,7 +41,11 @@ func Handle[Q, R any](s *Server, path string, run func(context.Context, Q) (R, e
 	s.routes.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
 		var request Q
 		var response any
-		err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBody)).Decode(&request)
+		// The server notices that the caller has gone only after the whole body was read.
+		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
+		if err == nil {
+			err = json.Unmarshal(body, &request)
+		}
 		if err != nil {
 			err = protocol.Errorf(protocol.InvalidArgument, "the server cannot read the command: %w", err)
 		} else {
@@ -50,11 +56,27 @@ func Handle[Q, R any](s *Server, path string, run func(context.Context, Q) (R, e
 			response = failure{e.Kind.String(), e.Detail}
 		}
 		_ = json.NewEncoder(w).Encode(response) // the caller may have gone
+		if err == nil && r.Header.Get(holdHeader) != "" {
+			_ = http.NewResponseController(w).Flush()
+			<-r.Context().Done()
+		}
 	})
 }
 
 // Call sends a command to the server that has saved this login file, and waits for its result.
 func Call(ctx context.Context, login, path string, request, response any) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	return send(ctx, login, path, http.Header{}, request, response)
+}
+
+// Hold is Call, but the context of the command lasts beyond its result: until ctx is done, or this process ends.
+func Hold(ctx context.Context, login, path string, request, response any) error {
+	return send(ctx, login, path, http.Header{holdHeader: {"true"}}, request, response)
+}
+
+// send keeps the connection until ctx is done.
+func send(ctx context.Context, login, path string, header http.Header, request, response any) error {
 	body, err := json.Marshal(request)
 	if err != nil {
 		return err
@@ -63,17 +85,18 @@ func Call(ctx context.Context, login, path string, request, response any) error 
 	if err != nil {
 		return err
 	}
+	q.Header = header
 	conn, err := dial(ctx, socketOf(login))
 	if err != nil {
 		return protocol.Errorf(protocol.Unavailable, "%w", ErrNoServer)
 	}
-	defer conn.Close()
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) { return conn, nil }}
 	r, err := transport.RoundTrip(q)
 	if err != nil {
 		return protocol.Errorf(protocol.UnknownOutcome, "the server has not responded; run the command again: %w", err)
 	}
-	defer r.Body.Close()
+	context.AfterFunc(ctx, func() { _ = r.Body.Close() })
 	decoder := json.NewDecoder(io.LimitReader(r.Body, maxBody))
 	if r.StatusCode == http.StatusOK {
 		return decoder.Decode(response)

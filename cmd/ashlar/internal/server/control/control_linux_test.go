@@ -48,3 +48,33 @@ func TestACommandReachesTheServerBesideItsLogin(t *testing.T) {
 		t.Errorf("after Close: %v", err)
 	}
 }
+
+func TestAHeldCommandLastsAsLongAsItsCaller(t *testing.T) {
+	login := filepath.Join(t.TempDir(), "login")
+	commands := make(chan context.Context, 1)
+	var s Server
+	Handle(&s, "/hold", func(ctx context.Context, _ struct{}) (bool, error) {
+		commands <- ctx
+		return true, nil
+	})
+	if err := s.Listen(login); err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	var isDone bool
+	ctx, release := context.WithCancel(t.Context())
+	defer release()
+	if err := Hold(ctx, login, "/hold", struct{}{}, &isDone); err != nil || !isDone {
+		t.Fatal(isDone, err)
+	}
+	held := <-commands
+	if err := Call(t.Context(), login, "/hold", struct{}{}, &isDone); err != nil {
+		t.Fatal(err)
+	}
+	<-(<-commands).Done()
+	if held.Err() != nil {
+		t.Fatal("the command has ended with its result")
+	}
+	release()
+	<-held.Done()
+}

@@ -1,42 +1,51 @@
 package diagnosis
 
 import (
+	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-func TestRestartObstacles(t *testing.T) {
+func TestAnEarlierReleaseRestartsOnlyIfAllOthersWork(t *testing.T) {
+	listen := func() net.Listener {
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = ln.Close() })
+		return ln
+	}
+	open, closed := []net.Listener{listen(), listen(), listen()}, listen()
+	_ = closed.Close()
 	metaserver := func(f *Facts) { f.Disks[0].Node = 0 }
 	blockserver := func(f *Facts) { f.Disks[0].Member = "" }
-	atRisk := func(f *Facts) { f.Status.AtRiskBlocks = 1 }
+	hasEnded := func(f *Facts) { f.Status.Members[1].ClientAddress = closed.Addr().String() }
+	isSilent := func(f *Facts) { f.Status.Nodes[1].Reachable = false }
+	isRebuilt := func(f *Facts) { f.Status.Nodes[1].State = pb.NodeState_NODE_STATE_DOWN }
 	inMaintenance := func(f *Facts) { f.Status.Nodes[0].State = pb.NodeState_NODE_STATE_MAINTENANCE }
+	isCutOff := func(f *Facts) {
+		f.Status.Members[1].BadLinks = []*pb.Link{{Member: f.Status.Members[2].GetId(), Address: "h3:7410", State: pb.Link_BROKEN}}
+	}
 	for name, c := range map[string]struct {
-		machines     int
-		changes      []change
-		closed, want string
+		changes []change
+		want    string
 	}{
-		"alone":                        {1, nil, "", ""},
-		"one of two":                   {2, nil, "", ""},
-		"all are up":                   {3, nil, "", ""},
-		"a silent voter":               {3, []change{metaserver, link(2, Silent)}, "", "no quorum"},
-		"a voter that has just ended":  {3, []change{metaserver, noLeader}, "h2:7400", "no quorum"},
-		"one of five voters":           {5, []change{metaserver, link(2, Silent)}, "", ""},
-		"the quorum is lost anyway":    {3, []change{noLeader, link(2, Silent), link(3, Silent)}, "", ""},
-		"one of three blockservers":    {3, []change{blockserver, link(2, Silent)}, "", "too few blockservers"},
-		"copies are missing":           {5, []change{blockserver, link(2, Silent), atRisk}, "", "unreadable"},
-		"a node that has just ended":   {5, []change{blockserver}, "h2:7420", "unreadable"},
-		"the copies are rebuilt":       {5, []change{blockserver, link(2, Silent)}, "", ""},
-		"the leader has allowed it":    {3, []change{blockserver, link(2, Silent), inMaintenance}, "", ""},
-		"the leader cannot use it now": {3, []change{blockserver, link(1, Silent), link(2, Silent)}, "", ""},
+		"all are up":                  {nil, ""},
+		"a voter that has just ended": {[]change{metaserver, hasEnded}, "does not respond"},
+		"a broken link":               {[]change{metaserver, isCutOff}, "cannot reach each other"},
+		"a server of another kind":    {[]change{metaserver, isSilent}, ""},
+		"a silent node":               {[]change{blockserver, isSilent}, "does not respond"},
+		"the copies are rebuilt":      {[]change{blockserver, isSilent, isRebuilt}, ""},
+		"the leader has allowed it":   {[]change{blockserver, isSilent, inMaintenance}, ""},
 	} {
-		f := site(c.machines, 1)
-		f.Status.Quorum = 2
-		for _, n := range f.Status.Nodes {
-			n.State = pb.NodeState_NODE_STATE_UP
+		f := site(3, 1)
+		for i, ln := range open {
+			f.Status.Members[i].ClientAddress, f.Status.Nodes[i].Address = ln.Addr().String(), ln.Addr().String()
 		}
-		got := with(f, c.changes...).FindRestartObstacle([]string{c.closed})
+		got := with(f, c.changes...).FindMissingServer(t.Context(), time.Minute)
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: %q", name, got)
 		}

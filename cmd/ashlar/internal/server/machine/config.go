@@ -71,6 +71,8 @@ type Config struct {
 	BlockMemory *blockserver.SharedMemory
 	// NeedsAllSpace and LendsReserve are as in blockserver.Config. The metaservers lend theirs too.
 	NeedsAllSpace, LendsReserve func() bool
+	// IsStopping is as in blockserver.Config and metaserver.Config.
+	IsStopping func() bool
 	// LogInSegments chooses the kind of Raft log, as in replica.Config.
 	LogInSegments bool
 	// CertificateLifetime replaces the default, for tests.

@@ -166,7 +166,9 @@ func (m *Machine) Run(parent context.Context) error {
 	if err := m.checkJoinTargets(parent); err != nil {
 		return err
 	}
-	m.record.SaveServer(m.cfg.Memory, m.disks.Record().Machine)
+	if id := m.disks.Record().Machine; !id.IsZero() {
+		m.record.SaveServer(m.cfg.Memory, id)
+	}
 	m.disks.WarnOfOtherOwner()
 	becomeMember := func() {}
 	if len(m.cfg.Peers) > 0 {

@@ -6,9 +6,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/admin"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/network/hostport"
-	"github.com/ashlar/ashlar/internal/network/links"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -17,7 +15,7 @@ import (
 // of the blocks, so its rate must be bounded. A cached result could be out of date.
 const maintenancePause = 300 * time.Millisecond
 
-// CheckMaintenance fails unless this machine may stop now, by the rules of `ashlar node may-stop`.
+// CheckMaintenance fails unless this machine may stop now.
 func (m *Machine) CheckMaintenance(ctx context.Context) error {
 	if err := m.CheckRedundancy(ctx); err != nil {
 		return err
@@ -34,50 +32,38 @@ func (m *Machine) CheckMaintenance(ctx context.Context) error {
 	}
 }
 
-// IsDispensable reports whether the cluster keeps serving without this machine. `ashlar node may-stop` refuses while any
-// node is down. Here, nodes may be down if their blocks have been re-replicated. Another machine's node in maintenance
-// has been promised that it can stop, although it may still run.
-func (m *Machine) IsDispensable(ctx context.Context) bool {
-	if m.askMayStop(ctx) == nil {
-		return true
+// askMayStop gives no details, because anybody may read its error.
+func (m *Machine) askMayStop(ctx context.Context) error {
+	answer, err := m.monitor.AskToStop(ctx)
+	if protocol.KindOf(err) == protocol.Unsupported {
+		answer.Why, err = m.askForEachNode(ctx)
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	status, err := m.readLeaderStatus(ctx)
-	isAboutToStop := func(n *pb.BlockNode) bool { return !m.isHere(n) && n.GetState() == pb.NodeState_NODE_STATE_MAINTENANCE }
-	if err != nil || status.GetAtRiskBlocks() > 0 || slices.ContainsFunc(status.GetNodes(), isAboutToStop) {
-		return false
+	if err != nil || answer.Why == "" {
+		return err
 	}
-	findings, err := admin.New(m.client).Findings(ctx, false)
-	return err == nil && slices.ContainsFunc(findings.GetSurvivesNow().GetMachines(), func(loss *pb.LossOutcome) bool {
-		return loss.GetName() == m.Name() && loss.GetKeepsRunning()
-	})
+	why := "the cluster needs this machine now"
+	if answer.IsAlwaysNeeded {
+		why = "the cluster cannot do without this machine"
+	}
+	return protocol.Errorf(protocol.Unavailable, "%w", &protocol.Obstacle{Why: why, Next: "`ashlar node may-stop` says why"})
 }
 
-// askMayStop fails unless the leader says that the quorum and the blocks can do without this machine now.
-func (m *Machine) askMayStop(ctx context.Context) error {
+// askForEachNode returns the first reason against a stop that a leader of a release before 0.9 gives.
+func (m *Machine) askForEachNode(ctx context.Context) (why string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	status, err := m.readLeaderStatus(ctx)
 	if err != nil {
-		return err
+		return "", err
 	}
-	r := m.disks.Record()
-	if !hasQuorumWithout(status.GetMembers(), r.Disks) {
-		return errMayNotStop("the metadata has no quorum without this machine", "`ashlar doctor` names the voters and links that fail")
-	}
-	for _, e := range r.Disks {
-		for _, node := range m.site().ListNodes(status, e) {
-			answer, err := admin.New(m.client).MayStop(ctx, node, 1)
-			if err != nil {
-				return err
-			}
-			if !answer.GetMayStop() {
-				return errMayNotStop("blocks or writes need this machine now", "`ashlar node may-stop` says why")
-			}
+	why = "this machine has no node to ask for"
+	for _, node := range m.site().ListNodes(status, m.disks.Record().Disks...) {
+		answer, err := admin.New(m.client).MayStop(ctx, node, 1)
+		if why = answer.GetWhy(); err != nil || why != "" {
+			return why, err
 		}
 	}
-	return nil
+	return why, nil
 }
 
 // ListOtherHosts returns the hosts of the other machines that are not drained, as of the last status of the cluster.
@@ -100,24 +86,4 @@ func (m *Machine) noteOtherNodes(status *pb.ClusterStatus) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.otherHosts, m.filling.isAlone = slices.Compact(hosts), isAlone
-}
-
-// hasQuorumWithout reports whether a majority of the voters could elect a leader, apart from those on these disks.
-func hasQuorumWithout(members []*pb.MetaMember, own []disks.Entry) bool {
-	var voters int
-	var left []*pb.MetaMember
-	for _, member := range members {
-		if !member.GetVoter() {
-			continue
-		}
-		voters++
-		if !member.GetSilent() && !slices.ContainsFunc(own, func(e disks.Entry) bool { return e.Meta.ID == member.GetId() }) {
-			left = append(left, member)
-		}
-	}
-	return links.CountElectors(left, links.IsBroken) > voters/2
-}
-
-func errMayNotStop(why, next string) error {
-	return protocol.Errorf(protocol.Unavailable, "%w", &protocol.Obstacle{Why: why, Next: next})
 }

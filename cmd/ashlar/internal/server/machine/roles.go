@@ -260,6 +260,7 @@ func (m *Machine) startBlockserver(ctx context.Context, d *disks.Disk) (*blockse
 			SharedMemory:  m.cfg.BlockMemory,
 			NeedsAllSpace: m.cfg.NeedsAllSpace,
 			LendsReserve:  m.cfg.LendsReserve,
+			IsStopping:    m.cfg.IsStopping,
 			Logger:        m.roleLogger(d), OtherMetrics: func() prometheus.Gatherer { return m.gatewayMetrics(d) },
 		})
 	}
@@ -420,6 +421,7 @@ func (m *Machine) startMetaserver(ctx context.Context, d *disks.Disk, adjust fun
 		OwnAuthority: true, RequireKeys: true, AutoRedundancy: true, AutoQuorum: true, BlockSize: protocol.NewClusterBlockSize,
 		CertificateLifetime: m.cfg.CertificateLifetime, BackupEvery: m.cfg.BackupEvery, Replica: m.replica, Logger: log,
 	}
+	cfg.IsStopping = m.cfg.IsStopping
 	cfg.SharedDisk = func() *pb.SharedDisk { return m.describeSharedDisk(d) }
 	if every := cfg.BackupEvery; every > 0 {
 		cfg.Beside = func(ctx context.Context, s *metaserver.Server) { backup.Run(ctx, s, every, log) }

@@ -36,7 +36,7 @@ func TestTheRecordsOfRelease07AreRead(t *testing.T) {
 	}
 	write(t, filepath.Join(memory, roleFolder, "blockserver-1.json"),
 		`{"role": "blockserver", "folders": ["/a"], "address": "h:7420", "place": {}, "user": {"UID": 7, "GID": 8}, "node": 3, "has_served": true, "needs_token": true}`)
-	r := ReadRoles(memory)[0]
+	r := ReadRecords(memory)[0]
 	if m := r.Describe(); m.User != "7:8" || m.Address != "h:7420" || !m.NeedsToken || r.Node != 3 || !r.HasServed {
 		t.Errorf("%+v", r)
 	}

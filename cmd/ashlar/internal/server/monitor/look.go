@@ -149,14 +149,6 @@ func (r Record) inspect(ctx context.Context, how look) diagnosis.Machine {
 	return m
 }
 
-// InspectEnded describes the server for its own process, after its run has ended with the error in r. IsRunning then
-// means that another process runs on its folders.
-func (r Record) InspectEnded(ctx context.Context, guards *hung.Guards) diagnosis.Machine {
-	m := r.inspect(ctx, look{guards: guards, isOutside: true, checksLocks: true})
-	r.examineMetaserver(&m, false)
-	return m
-}
-
 func (seen sight) describeDisk(d *diagnosis.Disk, isExpected bool) {
 	d.HasMetadata, d.HasEmptyDisk, d.LacksSpace = seen.hasMetadata, seen.hasEmptyDisk, seen.lacksSpace
 	switch {

@@ -1,10 +1,11 @@
 // Package monitor collects the facts about a server for package diagnosis, be it `ashlar server` or a single role.
 //
 // Each server keeps a [Record] of its last start in a memory folder, below the configuration folder of its user. One
-// inspection turns a record and a look at the folders into facts. `ashlar doctor` finds the records with [ListServers],
-// [FindServer] and [InspectRoles], and inspects the servers that it cannot ask. Without a record, it has the settings of
-// the shipped units, or the folders that the user has named. A running server has a [Monitor], which adds what its
-// roles know and what the cluster says, and logs the causes of its trouble.
+// inspection turns a record and a look at the folders into facts. [ReadRecords] reads those of every kind of server.
+// `ashlar doctor` finds them with [ListServers], [FindServer] and [InspectRoles], and inspects the servers that it cannot ask.
+// Without a record, it has the settings of the shipped units, or the folders that the user has named. A running server has
+// a [Monitor], which adds what its roles know and what the cluster says, logs the causes of its trouble, and asks whether
+// it may stop.
 //
 // Invariants, by name:
 //   - Only looks: nothing here changes a role or any content, creates a file in a server's folders, or keeps a starting

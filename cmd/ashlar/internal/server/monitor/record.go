@@ -2,36 +2,26 @@ package monitor
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
+	"github.com/ashlar/ashlar/internal/cluster/joining"
 	"github.com/ashlar/ashlar/internal/cluster/splitbrain"
-	"github.com/ashlar/ashlar/internal/disk/durablefile"
 	"github.com/ashlar/ashlar/internal/disk/mount"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/health/metadamage"
+	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
-)
-
-const (
-	// roleFolder has the records of single roles, in the memory folder. Releases before 0.7 do not look into it.
-	roleFolder = "roles"
-	// startSuffix ends the name of the record of an `ashlar server`, which is beside the list of its disks.
-	startSuffix = ".start"
-	// refusedFile has the last failed start of an `ashlar server` that has no such list.
-	refusedFile = "refused" + startSuffix
-	// forgetAfter is how long a failed start by hand is reported, if that server has never served.
-	forgetAfter = time.Hour
 )
 
 // Start says how a server is started.
@@ -106,10 +96,7 @@ func DescribeEnding(err error) Ending {
 	e.IsClone = errors.Is(err, metaserver.ErrCopy) || splitbrain.IsClone(err)
 	e.IsRemoved = protocol.KindOf(err) == protocol.Removed
 	e.IsCorrupt = protocol.KindOf(err) == protocol.Corrupt
-	// Each refusal of a certificate or a token names the flag that helps.
-	isRefusal := slices.Contains([]protocol.Kind{protocol.InvalidArgument, protocol.Unauthorized}, protocol.KindOf(err))
-	namesToken := strings.Contains(e.Error, "--token") || strings.Contains(e.Error, "join token")
-	e.NeedsToken = isRefusal && namesToken && !e.IsClone
+	e.NeedsToken = errors.Is(err, joining.ErrNeedsToken) && !e.IsClone
 	return e
 }
 
@@ -127,52 +114,6 @@ func MakeAbsolute(names []string) (paths []string) {
 	return paths
 }
 
-// recordFile repeats the user where release 0.7 has that of `ashlar server`.
-type recordFile struct {
-	Record
-	UID int `json:"uid"`
-	GID int `json:"gid"`
-}
-
-// Save writes the record of this process to its File. It blocks while that disk hangs.
-func (r Record) Save() error {
-	content, err := json.MarshalIndent(recordFile{r, r.User.UID, r.User.GID}, "", "  ")
-	if err != nil {
-		return err
-	}
-	return durablefile.Replace(r.File, content)
-}
-
-// readRecord returns the zero Record if the file cannot be read.
-func readRecord(file string) Record {
-	var f recordFile
-	info, err := os.Stat(file)
-	content, _ := os.ReadFile(file)
-	if err != nil || json.Unmarshal(content, &f) != nil {
-		return Record{}
-	}
-	f.File, f.saved = file, info.ModTime()
-	f.User = cmp.Or(f.User, &disks.Owner{UID: f.UID, GID: f.GID})
-	return f.Record
-}
-
-func (s Start) sharesFolder(other Start) bool {
-	return slices.ContainsFunc(s.Folders, func(dir string) bool { return slices.Contains(other.Folders, dir) })
-}
-
-// isAbandoned reports whether the record is that of a failed first start which says nothing about the present: nobody
-// has repeated it by hand, or the settings of its unit have changed since.
-func (r Record) isAbandoned() bool {
-	if r.HasServed {
-		return false
-	}
-	if r.Place.Unit == nil {
-		return time.Since(r.saved) > forgetAfter
-	}
-	settings, err := os.Stat(r.Place.Unit.EnvironmentFile)
-	return err == nil && settings.ModTime().After(r.saved)
-}
-
 // Describe returns the facts that need no look at the folders.
 func (r Record) Describe() diagnosis.Machine {
 	m := diagnosis.Machine{Place: r.Place, LastError: r.Error, IsClone: r.IsClone}
@@ -186,6 +127,52 @@ func (r Record) Describe() diagnosis.Machine {
 	}
 	m.Place.Hosts = namelist.Merge(r.Place.Hosts, []string{m.Name, m.Host})
 	return m
+}
+
+func (r Record) describeServer(m *diagnosis.Machine) {
+	m.Name, m.Cluster = r.machine.Name, r.machine.Cluster
+	m.Host, m.FormerHost = cmp.Or(r.Advertise, r.machine.Host), r.machine.Host
+	m.BasePort = cmp.Or(r.BasePort, ports.DefaultBase)
+	m.S3Port = m.BasePort + ports.S3
+	if r.IsDamaged {
+		m.Damage = []string{r.Error}
+	}
+	for _, e := range r.machine.Disks {
+		d := diagnosis.Disk{ID: e.ID, Path: e.Path, Node: e.Node, Member: e.Meta.ID, MetadataOnly: e.MetadataOnly, HasSuccessor: e.HasSuccessor}
+		if r.isCopy && !slices.Contains(r.Folders, e.Path) {
+			d.IsUnnamed = true
+			d.SetError(protocol.Errorf(protocol.Disk, "%w: it is in none of the folders that were named", diagnosis.ErrMissing))
+		}
+		m.Disks = append(m.Disks, d)
+	}
+}
+
+// listPeers returns the addresses that are not those of this machine.
+func (r Record) listPeers(addresses []string) []string {
+	return slices.DeleteFunc(slices.Clone(addresses), func(address string) bool {
+		host, port := ports.SplitAddress(address)
+		isOwnPort := port >= r.BasePort+ports.Client && port < r.BasePort+ports.Raft
+		mayBeOwnPort := r.BasePort == 0 || isOwnPort
+		return host == r.machine.Host && mayBeOwnPort
+	})
+}
+
+func (r Record) describeRole(m *diagnosis.Machine) {
+	m.Process = diagnosis.Process{
+		Role: r.Role, Address: r.Address, NeedsToken: r.NeedsToken, IsRemoved: r.IsRemoved, Record: r.File, RefusedFolders: r.RefusedFolders,
+	}
+	m.Cluster, m.Host = r.Cluster, hostport.Host(r.Address)
+	m.Name = m.Host
+	if m.Host == "" || hostport.IsLoopback(m.Host) || net.ParseIP(m.Host).IsUnspecified() {
+		m.Name, _ = os.Hostname() // it only labels messages
+	}
+	// The first start had flags that are not recorded, such as its token.
+	if !r.HasServed {
+		m.Place.ServerArgs = nil
+	}
+	for _, dir := range r.Folders {
+		m.Disks = append(m.Disks, diagnosis.Disk{Path: dir})
+	}
 }
 
 // firstOf returns the first list that is not empty.

@@ -63,15 +63,19 @@ func (r Report) ClusterFindings() *pb.FindingsAnswer {
 	return answer
 }
 
-// connectAndRead blocks while the disk with the certificate hangs.
-func connectAndRead(ctx context.Context, role diagnosis.Role, cfg client.Config, withFindings bool) reading {
+// openClient blocks while the disk with the certificate hangs.
+func openClient(ctx context.Context, cfg client.Config) (*client.Client, error) {
 	if len(cfg.Endpoints) == 0 {
-		return reading{Err: protocol.Errorf(protocol.Unavailable, "no metaserver is known")}
+		return nil, protocol.Errorf(protocol.Unavailable, "no metaserver is known")
 	}
-	opening, cancel := pathcheck.WithTimeout(ctx, connectTimeout, pathcheck.RoundTripsOfRequest, cfg.Endpoints...)
+	ctx, cancel := pathcheck.WithTimeout(ctx, connectTimeout, pathcheck.RoundTripsOfRequest, cfg.Endpoints...)
 	defer cancel()
 	cfg.Endpoints = slices.Compact(slices.Sorted(slices.Values(cfg.Endpoints)))
-	c, err := client.Open(opening, cfg)
+	return client.Open(ctx, cfg)
+}
+
+func connectAndRead(ctx context.Context, role diagnosis.Role, cfg client.Config, withFindings bool) reading {
+	c, err := openClient(ctx, cfg)
 	if err != nil {
 		return reading{Err: err}
 	}

@@ -38,6 +38,8 @@ type Process struct {
 	// server is nil until the role serves, and while it is opened again.
 	server  atomic.Pointer[running]
 	monitor *monitor.Monitor
+	// announcement is made by `ashlar service`.
+	announcement monitor.Announcement
 	// folders has a guard for each folder, and saving guards the record.
 	folders hung.Guards
 	saving  hung.Guard
@@ -55,6 +57,7 @@ func Open(cfg Config) *Process {
 	p := &Process{cfg: cfg, record: monitor.NewRecord(cfg.Start)}
 	p.monitor = monitor.New(p, &p.folders, cfg.Logger)
 	control.Handle(&p.control, monitor.PathReport, p.report)
+	p.monitor.HandleStop(&p.control, &p.announcement)
 	control.Handle(&p.control, notify.PathTest, func(ctx context.Context, _ struct{}) ([]notify.Result, error) {
 		return cfg.Notifier.Test(ctx, p.snapshot().Describe().Name), nil
 	})
@@ -107,6 +110,9 @@ func lockRecord(file string) (io.Closer, error) {
 
 // Control returns the control socket, to which a role may add commands.
 func (p *Process) Control() *control.Server { return &p.control }
+
+// IsStopping is for the Config of the role.
+func (p *Process) IsStopping() bool { return p.announcement.IsMade() }
 
 func (p *Process) snapshot() monitor.Record {
 	p.mu.Lock()

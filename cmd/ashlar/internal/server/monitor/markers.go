@@ -5,29 +5,21 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/disk/hung"
 	"github.com/ashlar/ashlar/internal/disk/mount"
-	"github.com/ashlar/ashlar/internal/health/metadamage"
-	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
 
-const (
-	// maxSubfolders bounds the entries of a folder in which Recognize looks for that of a role.
-	maxSubfolders = 100
-	// peersFile is where a metaserver keeps the addresses of the other members.
-	peersFile = "ashlar-peers.json"
-)
+// peersFile is where a metaserver keeps the addresses of the other members.
+const peersFile = "ashlar-peers.json"
 
 // marker has the fields that a diagnosis needs of either role's marker.
 type marker struct {
@@ -71,47 +63,45 @@ func ReadPeers(dir string) (peers join.Servers, err error) {
 	return peers, err
 }
 
-// Recognize returns the folders of single roles that are dir or directly in it, as below a mount point. It blocks while
-// the disk hangs.
-func Recognize(dir string) (found []Start) {
-	// A disk of `ashlar server` has the same folders in it.
-	if disks.HasOwnFiles(dir) || disks.Exists(filepath.Join(filepath.Dir(dir), disks.MarkerFile)) {
-		return nil
-	}
-	candidates := []string{dir}
-	entries, _ := os.ReadDir(dir) // a folder that cannot be read is not recognized
-	for _, e := range entries[:min(len(entries), maxSubfolders)] {
-		// Folders that were set aside have a suffix.
-		if e.IsDir() && !strings.Contains(e.Name(), ".") {
-			candidates = append(candidates, filepath.Join(dir, e.Name()))
+// locate returns r with the newest list of the machine's disks, and the paths at which they are now. If there is no
+// such list, the folders stand for disks without ids.
+func (r Record) locate(guards *hung.Guards) Record {
+	folders := callEach(guards, disks.SurveyTimeout, r.Folders, disks.Inspect) // The next look at a folder reports a timeout.
+	switch newest, _ := disks.FindRecord(folders, nil); {
+	case newest != nil:
+		r.machine.Record = *newest
+	case !r.machine.Machine.IsZero():
+		r.machine.Record = r.machine.Clone()
+	default:
+		for _, path := range r.Folders {
+			r.machine.Disks = append(r.machine.Disks, disks.Entry{Path: path})
 		}
 	}
-	for _, candidate := range candidates {
-		for _, role := range []diagnosis.Role{diagnosis.Metaserver, diagnosis.Blockserver} {
-			if HasFilesOf(role, candidate) {
-				found = append(found, Start{Role: role, Folders: []string{candidate}})
-			}
+	for _, f := range folders {
+		if f.Marker != nil {
+			e := r.machine.Entry(f.Marker.Disk)
+			r.isCopy = r.isCopy || e.Path != f.Path
+			e.Path = f.Path
 		}
 	}
-	return found
+	return r
 }
 
-func (r Record) describeRole(m *diagnosis.Machine) {
-	m.Process = diagnosis.Process{
-		Role: r.Role, Address: r.Address, NeedsToken: r.NeedsToken, IsRemoved: r.IsRemoved, Record: r.File, RefusedFolders: r.RefusedFolders,
+// identifyDisk returns an error unless the disk of e is in its folder.
+func (seen *sight) identifyDisk(e disks.Entry) error {
+	f, meta := disks.Inspect(e.Path), filepath.Join(e.Path, disks.MetaFolder)
+	if f.Err == nil && f.Marker != nil && e.ID != "" && f.Marker.Disk != e.ID {
+		seen.login = join.Saved{}
+		return protocol.Errorf(protocol.Disk, "%w: %s has disk %s of %s", diagnosis.ErrMissing, e.Path, f.Marker.Disk, f.Marker.Describe())
 	}
-	m.Cluster, m.Host = r.Cluster, hostport.Host(r.Address)
-	m.Name = m.Host
-	if m.Host == "" || hostport.IsLoopback(m.Host) || net.ParseIP(m.Host).IsUnspecified() {
-		m.Name, _ = os.Hostname() // it only labels messages
+	_, err := os.Stat(meta)
+	seen.hasMetadata = err == nil && !metaserver.IsEmpty(meta)
+	if f.Err != nil || f.Marker != nil {
+		return f.Err
 	}
-	// The first start had flags that are not recorded, such as its token.
-	if !r.HasServed {
-		m.Place.ServerArgs = nil
-	}
-	for _, dir := range r.Folders {
-		m.Disks = append(m.Disks, diagnosis.Disk{Path: dir})
-	}
+	hasData := seen.hasMetadata || disks.HasStore(filepath.Join(e.Path, disks.BlocksFolder))
+	seen.hasEmptyDisk = !hasData && f.IsEmptyDiskFor(e)
+	return explainNoMarker(e.Path, disks.MarkerFile, hasData)
 }
 
 // identifyFolder returns an error unless dir has the marker of the single role.
@@ -159,45 +149,4 @@ func (r Record) addMarkers(m *diagnosis.Machine, sights []sight) (lacksDisk bool
 		d.IsSurplus = seen.err != nil && len(listed) > 0 && !lacksDisk
 	}
 	return lacksDisk
-}
-
-// examineMetaserver marks the folder of a metaserver that does not serve, if its metadata is damaged. With examines, it reads
-// the log and opens the table. If it cannot, as without the root key, the error of the last run must do.
-func (r Record) examineMetaserver(m *diagnosis.Machine, examines bool) {
-	if r.Role != diagnosis.Metaserver || len(m.Disks) == 0 {
-		return
-	}
-	d := &m.Disks[0]
-	if d.Fault == diagnosis.DamagedFile {
-		d.Fault = diagnosis.DamagedMetadata
-	}
-	if d.IsFaulty() {
-		return
-	}
-	dir := d.Path
-	damage, err := hung.Call(new(hung.Guard), disks.BriefTimeout, func() (string, error) { return readDamage(dir, examines) })
-	if err != nil && r.IsDamaged && !m.IsRunning {
-		damage = r.Error
-	}
-	if damage != "" {
-		d.Fault, d.Error = diagnosis.DamagedMetadata, damage
-	}
-}
-
-// errUnexamined means that nothing is known about damage.
-var errUnexamined = errors.New("the metadata was not examined")
-
-func readDamage(dir string, examines bool) (string, error) {
-	if note, err := os.ReadFile(filepath.Join(dir, metadamage.NoteFile)); err == nil {
-		return strings.TrimSpace(string(note)), nil
-	}
-	if !examines || metaserver.IsEmpty(dir) {
-		return "", errUnexamined
-	}
-	defer disks.AwaitTurn(dir)()
-	c, err := metaserver.Folder{Dir: dir}.Examine(protocol.ID{}, false)
-	if damage := metadamage.Of(c.Damage); err == nil && damage != nil {
-		return damage.Error(), nil
-	}
-	return "", err
 }

@@ -1,0 +1,88 @@
+package stopping
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/ashlar/ashlar/metaserver/api/survival"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// newFacts asks for node 1 and a voter of a healthy cluster with four nodes.
+func newFacts() Facts {
+	f := Facts{Stop: survival.Stop{Nodes: []uint32{1}, HasVoter: true}, Cluster: &record.Cluster{Settings: &record.Settings{Quorum: 2}}}
+	for id := range uint32(4) {
+		f.Nodes = append(f.Nodes, Node{ID: id + 1, Node: &record.Node{State: pb.NodeState_NODE_STATE_UP, Copies: 100}})
+	}
+	return f
+}
+
+func TestDecide(t *testing.T) {
+	type changes []func(*Facts)
+	var (
+		lacksCopies = func(f *Facts) {
+			f.Nodes[0].CriticalBlocks += 2
+			f.Lacking = Lacking{Work: &pb.WorkListAnswer{Rows: make([]*pb.WorkRow, 2)}, Copies: 2}
+		}
+		theyArrive    = func(f *Facts) { f.HaveArrived = true }
+		hasSingleCopy = func(f *Facts) { f.Nodes[0].CriticalBlocks++ }
+		hasWeakStripe = func(f *Facts) { f.Nodes[0].StripesByStrength = []uint64{0, 0, 7} }
+		hasBacklog    = func(f *Facts) { f.Lacking.Work = &pb.WorkListAnswer{More: true} }
+		otherIsSilent = func(f *Facts) { f.Nodes[1].IsSilent = true }
+		isNoticed     = func(f *Facts) { f.Nodes[1].IsNoticed = true }
+		isAtRisk      = func(f *Facts) { f.AtRisk = 1 }
+		otherIsEmpty  = func(f *Facts) { f.Nodes[1].Copies = 0 }
+		otherIsFull   = func(f *Facts) { f.Nodes[1].IsFull = true }
+		otherLeaves   = func(f *Facts) { f.Nodes[1].IsLeaving = true }
+		otherRests    = func(f *Facts) { f.Nodes[1].State = pb.NodeState_NODE_STATE_MAINTENANCE }
+		otherLists    = func(f *Facts) { f.Nodes[1].InventoryDue = &pb.Version{} }
+		otherIsGone   = func(f *Facts) { f.Nodes[1].State = pb.NodeState_NODE_STATE_REMOVED }
+		voterLeaves   = func(f *Facts) { f.LeavingVoter = "h2:7400" }
+		hasBothNodes  = func(f *Facts) { f.Stop.Nodes = []uint32{1, 2} }
+		onlyVoter     = func(f *Facts) { f.Stop.Nodes = nil }
+		onlyNode      = func(f *Facts) { f.Stop.HasVoter = false }
+		ownIsSilent   = func(f *Facts) { f.Nodes[0].IsSilent = true }
+		takesQuorum   = func(f *Facts) { f.Stop.Why = "no quorum" }
+		asAlways      = func(f *Facts) { f.Stop.IsAlways = true }
+	)
+	for name, c := range map[string]struct {
+		changes  changes
+		want     Obstacle
+		says     string
+		isAlways bool
+	}{
+		"healthy":                            {nil, None, "", false},
+		"copies that do not arrive":          {changes{lacksCopies}, LastCopies, "2 referenced blocks", false},
+		"copies in flight":                   {changes{lacksCopies, theyArrive}, None, "", false},
+		"copies in flight hide no other":     {changes{lacksCopies, theyArrive, hasSingleCopy}, Shape, "3 referenced blocks", true},
+		"copies without space":               {changes{lacksCopies, otherIsFull}, LastCopies, "blocks", true},
+		"a narrow code":                      {changes{hasWeakStripe}, Shape, "7 stripes", true},
+		"a long repair":                      {changes{hasBacklog}, LastCopies, "so many blocks", false},
+		"a long repair that has just begun":  {changes{hasBacklog, theyArrive}, LastCopies, "so many blocks", false},
+		"a node that has just ended":         {changes{otherIsSilent}, Fault, "node 2 does not respond", false},
+		"a node whose copies are missed":     {changes{otherIsSilent, isNoticed, isAtRisk}, Fault, "node 2 does not respond", false},
+		"a node whose copies are rebuilt":    {changes{otherIsSilent, isNoticed, otherLists}, None, "", false},
+		"a silent node without copies":       {changes{otherIsSilent, otherIsEmpty}, None, "", false},
+		"an inventory":                       {changes{otherLists}, Fault, "inventory of node 2", false},
+		"a removed node":                     {changes{otherIsGone}, Fault, "still mention node 2", false},
+		"another node leaves":                {changes{otherLeaves, takesQuorum}, OtherStop, "node 2 is about to stop", false},
+		"another node is in maintenance":     {changes{otherRests}, OtherStop, "maintenance", false},
+		"a node of the same process leaves":  {changes{otherLeaves, hasBothNodes}, None, "", false},
+		"another voter leaves":               {changes{voterLeaves}, OtherStop, "h2:7400", false},
+		"a node needs no voter":              {changes{voterLeaves, onlyNode}, None, "", false},
+		"a voter needs no node":              {changes{otherLeaves, otherIsSilent, onlyVoter}, None, "", false},
+		"the quorum":                         {changes{takesQuorum}, Fault, "no quorum", false},
+		"a small cluster":                    {changes{takesQuorum, asAlways}, Shape, "no quorum", true},
+		"a small cluster with a fault":       {changes{takesQuorum, asAlways, otherIsSilent}, Fault, "node 2", false},
+		"a node that does not work restarts": {changes{onlyNode, ownIsSilent, otherIsSilent}, Fault, "node 2", true},
+	} {
+		f := newFacts()
+		for _, change := range c.changes {
+			change(&f)
+		}
+		if got := Decide(f); got.Obstacle != c.want || !strings.Contains(got.Why, c.says) || got.IsAlwaysNeeded != c.isAlways {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}

@@ -1,0 +1,74 @@
+package stopping
+
+import (
+	"math"
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// maxLacking bounds the blocks and stripes that one question examines. Running writes cannot explain more.
+const maxLacking = 10_000
+
+// Lacking has the blocks and stripes that cannot spare some nodes, but wait for another copy or shard.
+type Lacking struct {
+	// Work has their rows in the schedule. If More is set, there are too many to tell.
+	Work *pb.WorkListAnswer
+	// Copies counts their copies and shards on those nodes.
+	Copies uint64
+}
+
+// ListLacking reads only the schedule of repairs, so its cost does not grow with the cluster's size.
+func ListLacking(r state.Reader, nodes []uint32) (Lacking, error) {
+	l := Lacking{Work: &pb.WorkListAnswer{}}
+	cluster, err := state.ClusterRow(r)
+	if err != nil || len(nodes) == 0 {
+		return l, err
+	}
+	var weak []state.DueWork
+	for _, class := range []uint32{state.ClassRedundancy, state.ClassRebuild} {
+		// The lane is the number of copies that the block or the stripe is worth.
+		for lane := range cluster.GetSettings().GetQuorum() + 1 {
+			if class == state.ClassRedundancy && lane == 0 {
+				continue // No node has these blocks.
+			}
+			rows, err := state.ListDueWork(r, class, lane, math.MaxInt64, state.Place{}, maxLacking+1-len(weak))
+			if err != nil {
+				return l, err
+			}
+			weak = append(weak, rows...)
+		}
+	}
+	if len(weak) > maxLacking {
+		l.Work.More = true
+		return l, nil
+	}
+	for _, w := range weak {
+		holders, err := listHolders(r, w)
+		if err != nil {
+			return l, err
+		}
+		holders = slices.DeleteFunc(holders, func(id uint32) bool { return !slices.Contains(nodes, id) })
+		if len(holders) > 0 {
+			l.Work.Rows = append(l.Work.Rows, &pb.WorkRow{Class: w.Class, Lane: w.Lane, Hash: w.Hash[:]})
+			l.Copies += uint64(len(holders))
+		}
+	}
+	return l, nil
+}
+
+func listHolders(r state.Reader, w state.DueWork) (nodes []uint32, err error) {
+	if w.Class == state.ClassRebuild {
+		stripe, _, err := state.StripeRow(r, state.StripeOfWork(w.Hash))
+		for _, piece := range stripe.GetPieces() {
+			nodes = append(nodes, piece.GetNode())
+		}
+		return nodes, err
+	}
+	block, _, err := state.BlockRow(r, w.Hash)
+	for _, held := range block.GetCopies() {
+		nodes = append(nodes, held.GetNode())
+	}
+	return nodes, err
+}
