@@ -239,7 +239,7 @@ links: ## network faults: LINKS (100) drawn from SEED on, SITES (4) at a time; O
 	$(RELEASE) -timeout 0 -run TestBadLinks ./integration/partial -links.seed $(SEED) -links.seeds $(LINKS) -links.only '$(ONLY)' \
 		-partial.at-once $(SITES)
 
-stops: ## stop what may stop, while a link is broken: LINKS (100) seeds from SEED on, SITES (4) at a time (root)
+stops: ## stop what may stop, while a link is broken or a node is down: LINKS (100) seeds from SEED on, SITES (4) at a time (root)
 	$(RELEASE) -timeout 0 -run TestPromisesAreKept ./integration/partial -promises.seed $(SEED) -promises.seeds $(LINKS) -partial.at-once $(SITES)
 
 distance: ## one cluster over three distant sites: linearizable histories, round trips, doctor and its page (root)

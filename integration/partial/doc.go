@@ -20,7 +20,8 @@
 //     well", and has every object that some disk still held.
 //   - Alerts follow: each accident that needs the Operator makes an alert of a real Prometheus fire, and colors the
 //     dashboard. The alerts end after the mend.
-//   - Promises are kept: while a link is broken, the clients are still served after the stop of a server that `node may-stop`
-//     allows, and after the loss of a machine that `status` says the cluster survives.
+//   - Promises are kept: while clients write and a link is broken, or a node is down, every way to ask whether a server may
+//     stop gives the same answer. The clients are still served after a stop that was allowed, and after the loss of a machine
+//     that `status` says the cluster survives.
 //   - Load is no fault: it changes neither the leader nor the voters, and raises no alarm, also on slow hard disks.
 package partial

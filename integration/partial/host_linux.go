@@ -78,6 +78,7 @@ func (s *Site) addHost(p program, binary string) (*Host, error) {
 	h.outcomes.of = map[Operation][]outcome{}
 	// Released programs have only Go's resolver.
 	h.Env = append(h.Env, "GODEBUG=netdns=go")
+	h.Env = append(h.Env, s.cfg.Env...)
 	if p == allRoles || p == gateway {
 		client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64}, Timeout: requestTimeout}
 		h.S3 = &s3test.Client{Endpoint: "http://" + net.JoinHostPort(h.Address, s3Port), Key: firstKey, HTTP: client}

@@ -10,7 +10,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -28,12 +30,15 @@ var (
 // probes of ten seconds each, and the next report of the gateway.
 const blockLinkDelay = 45 * time.Second
 
-// trial breaks the link between two servers that do not lead, and then takes the cluster at its word.
+// trial strikes a cluster whose clients never stop writing, and then takes it at its word.
 type trial struct {
 	layout Layout
-	fault  LinkFault
-	// role is Voter or Blockserver.
-	role Role
+	// fault breaks the link from a server with this role to another that does not lead. Without one, a node is down during
+	// an election.
+	fault LinkFault
+	role  Role
+	// metaservers, unless it is 0, is the number of metaservers that a Gateway or a Blockserver cannot reach.
+	metaservers int
 	// duringHandover breaks the link while the leader hands over to its first end.
 	duringHandover bool
 	// asksMayStop stops a server that may stop. Otherwise a machine whose loss the cluster survives is switched off.
@@ -45,23 +50,43 @@ var knownTrials = []trial{
 	{layout: ThreeMachines, fault: LinkFault{Traffic: Raft, Direction: Both, Loss: Everything}, role: Voter, asksMayStop: true},
 	{layout: ThreeMachines, fault: LinkFault{Traffic: Blocks, Direction: In, Loss: Everything}, role: Blockserver},
 	{layout: smallRoles, fault: LinkFault{Traffic: AllTraffic, Direction: Both, Loss: Everything}, role: Voter, duringHandover: true},
+	{layout: smallRoles, fault: LinkFault{Traffic: Clients, Direction: Out, Loss: Everything}, role: Gateway, metaservers: 2, asksMayStop: true},
+	{layout: smallRoles, fault: LinkFault{Traffic: AllTraffic, Direction: Both, Loss: Everything}, role: Blockserver, metaservers: 1},
+	{layout: smallRoles, role: Blockserver, asksMayStop: true},
 }
 
 // drawTrial gives even seeds to `ashlar server`, and odd ones to separate roles. A link that loses only a share of its
 // packets is left out, because its state is a matter of chance.
 func drawTrial(seed uint64) trial {
 	r := rand.New(rand.NewPCG(seed, 1))
-	tr := trial{layout: []Layout{ThreeMachines, smallRoles}[seed%2], role: pick(r, Voter, Voter, Blockserver), seed: seed}
+	tr := trial{layout: []Layout{ThreeMachines, smallRoles}[seed%2], role: pick(r, Voter, Voter, Blockserver, Blockserver, Gateway), seed: seed}
 	tr.fault = LinkFault{Traffic: pick(r, Raft, AllTraffic), Direction: pick(r, In, Out, Both), Loss: pick(r, Everything, NewConnections, LargePackets)}
-	if tr.role == Blockserver {
-		tr.fault.Traffic = Blocks
-	}
 	tr.duringHandover, tr.asksMayStop = tr.role == Voter && r.IntN(3) == 0, r.IntN(2) == 0
+	switch kind := r.IntN(3); {
+	case tr.role == Voter:
+	case tr.role == Gateway:
+		tr.fault.Traffic, tr.fault.Direction, tr.metaservers = Clients, Out, pick(r, 1, 2)
+	case kind == 0:
+		tr.fault.Traffic = Blocks
+	case kind == 1:
+		tr.fault.Traffic, tr.fault.Direction, tr.metaservers = AllTraffic, pick(r, Out, Both), pick(r, 1, 2)
+	default:
+		tr.fault = LinkFault{}
+	}
+	if !tr.layout.HasSeparateRoles {
+		tr.metaservers = min(tr.metaservers, 1) // The other would be the leader.
+	}
 	return tr
 }
 
 func (tr trial) name() string {
 	name := fmt.Sprintf("%v/%s/%s", tr.layout, tr.fault.Fault().Name, tr.role)
+	if tr.fault == (LinkFault{}) {
+		name = fmt.Sprintf("%v/election/%s-down", tr.layout, tr.role)
+	}
+	if tr.metaservers > 0 {
+		name += fmt.Sprintf("-to-%d-metaservers", tr.metaservers)
+	}
 	if tr.duringHandover {
 		name += "-during-handover"
 	}
@@ -97,7 +122,10 @@ func TestPromisesAreKept(t *testing.T) {
 }
 
 func (tr trial) run(t *testing.T) {
-	s := NewSite(t, Config{Layout: tr.layout, Binary: ashlar, Limit: *limit, NewDrive: machines.NewQuickDrive})
+	s := NewSite(t, Config{
+		Layout: tr.layout, Binary: ashlar, Limit: *limit, NewDrive: machines.NewQuickDrive,
+		WritersNeverRest: true, Env: []string{"ASHLAR_SERVER_STOP_WAIT=1h"},
+	})
 	defer func() { closeSite(t, s, t.Failed()) }()
 	must(t, s.Start())
 	st, err := s.AwaitProtection()
@@ -106,63 +134,164 @@ func (tr trial) run(t *testing.T) {
 	must(t, err)
 	part, err := s.FindPart(st, tr.role)
 	must(t, err)
-	peers := tr.fault.listPeers(s, part)
-	at := slices.IndexFunc(peers, func(h *Host) bool { return h != leader.Host && h.program == part.Host.program })
-	tr.fault.Peer = 1 + at
-	s.Checker.SuspectCopies()
-
-	var transferring sync.WaitGroup
-	if tr.duringHandover {
-		asker := s.findInformant()
-		transferring.Go(func() { _, _ = asker.Ask("member", "transfer", part.Member) })
-	}
-	heal, err := tr.fault.strike(s, part)
-	transferring.Wait()
-	must(t, err)
-	notice := linkDelay
-	if tr.role == Blockserver {
-		notice = blockLinkDelay
-	}
-	_, err = s.AwaitService(s.FullService(), time.Now(), notice)
-	must(t, err)
-
-	// The machine in the middle is the one to doubt, and it is the leader's by now.
-	var victim *Host
-	must(t, s.Await("a promise", func() error {
-		var refusals []error
-		for _, h := range slices.Concat([]*Host{leader.Host}, s.listHosts(allRoles, metaserver, blockserver)) {
-			err := tr.askForPromise(s, h)
-			if err == nil {
-				victim = h
-				return nil
-			}
-			refusals = append(refusals, fmt.Errorf("%s: %w", h.Name, err))
+	for _, p := range []program{allRoles, metaserver, blockserver} {
+		allowed, err := s.RaceToStop(s.listHosts(p))
+		if err != nil || len(allowed) > 1 {
+			t.Fatalf("of simultaneous stops, those of %v are allowed: %v", allowed, err)
 		}
-		// While the link is broken, a new block waits for its third copy, and that is a reason to refuse.
-		s.writersRest.Store(true)
-		return errors.Join(refusals...)
-	}))
-	s.writersRest.Store(false)
-	t.Logf("the link between %s and %s is broken, %s has led, and %s goes", part.Host.Name, peers[at].Name, leader.Host.Name, victim.Name)
-	if tr.asksMayStop {
-		victim.shutDown()
-	} else {
-		victim.SwitchOff()
 	}
+	s.Checker.SuspectCopies()
+	strike := tr.breakLinks
+	if tr.fault == (LinkFault{}) {
+		strike = electWithoutNode
+	}
+	heal := strike(t, s, leader, part)
+
+	// The leader's machine is the one to doubt: it is in the middle, or the only one that the part still reaches.
+	hosts := append([]*Host{leader.Host}, without(s.listHosts(allRoles, metaserver, blockserver), leader.Host)...)
+	hosts = slices.DeleteFunc(hosts, func(h *Host) bool { return !h.IsRunning() })
+	var victim, needed *Host
+	must(t, s.Await("a promise", func() (err error) {
+		if tr.asksMayStop {
+			victim, needed, err = findAllowedStop(t, s, st, hosts)
+		} else {
+			victim, err = findSurvivedLoss(s, hosts)
+		}
+		return err
+	}))
+	t.Logf("%s is struck, %s has led, and %s goes", part.Host.Name, leader.Host.Name, victim.Name)
+	if needed != nil {
+		must(t, syscall.Kill(needed.PID(), syscall.SIGTERM))
+		must(t, s.Await("--stop-wait to hold back "+needed.Name, func() error {
+			if !strings.Contains(needed.Log(), "have no quorum") {
+				return errors.New("it has not logged the leader's answer")
+			}
+			return nil
+		}))
+	}
+	if tr.asksMayStop {
+		victim.isOn = false
+		victim.Stop()
+	}
+	victim.SwitchOff()
 	want := s.FullService()
 	want.Hosts = without(want.Hosts, victim)
 	_, err = s.AwaitService(want, time.Now(), shortestFault)
 	must(t, err)
+	if needed != nil && len(needed.Exits) > 0 {
+		t.Errorf("%s has stopped although it may not", needed.Name)
+	}
 
 	must(t, heal())
 	victim.SwitchOn()
+	must(t, s.Await("the end of a delayed stop", func() error {
+		if needed != nil && len(needed.Exits) == 0 {
+			return fmt.Errorf("%s still waits", needed.Name)
+		}
+		return nil
+	}))
 	_, err = s.AwaitProtection()
 	must(t, err)
 	must(t, errors.Join(s.Verify(s.Gateways()[0], 0), s.Ledger.Violations()))
 }
 
-func (tr trial) askForPromise(s *Site, h *Host) error {
-	asker := s.findInformant()
+// breakLinks returns when the leader must have noticed the fault.
+func (tr trial) breakLinks(t *testing.T, s *Site, leader, part Part) (heal func() error) {
+	peerRole := part.Host.program
+	if tr.metaservers > 0 {
+		peerRole = metaserver
+	}
+	var faults []LinkFault
+	for i, h := range tr.fault.listPeers(s, part) {
+		if h != leader.Host && h.program.includes(peerRole) && len(faults) < max(1, tr.metaservers) {
+			t.Logf("the link between %s and %s breaks", part.Host.Name, h.Name)
+			tr.fault.Peer = 1 + i
+			faults = append(faults, tr.fault)
+		}
+	}
+	if len(faults) < max(1, tr.metaservers) {
+		t.Fatalf("the fault finds only the links %+v", faults)
+	}
+	var transferring sync.WaitGroup
+	if tr.duringHandover {
+		asker := s.findInformant()
+		transferring.Go(func() { _, _ = asker.Ask("member", "transfer", part.Member) })
+	}
+	var err error
+	for _, f := range faults {
+		if heal, err = f.strike(s, part); err != nil {
+			break
+		}
+	}
+	transferring.Wait()
+	must(t, err)
+	notice := linkDelay
+	if tr.role != Voter {
+		notice = blockLinkDelay
+	}
+	_, err = s.AwaitService(s.FullService(), time.Now(), notice)
+	must(t, err)
+	return heal
+}
+
+// electWithoutNode changes the leader while a node is down. The new leader's very first answers must know of that node.
+func electWithoutNode(t *testing.T, s *Site, leader, part Part) (heal func() error) {
+	part.Host.SwitchOff()
+	st, err := s.AwaitStatus("the log to say that the node is down", func(st Status) error {
+		for _, n := range st.Blockservers {
+			if n.State == "down" {
+				return nil
+			}
+		}
+		return fmt.Errorf("the nodes are %+v", st.Blockservers)
+	})
+	must(t, err)
+	_, err = s.Command("member", "transfer")
+	must(t, err)
+	holders := without(s.listHosts(allRoles, blockserver), part.Host)
+	if h, err := findSurvivedLoss(s, holders); err == nil {
+		t.Errorf("after the election, status promises to survive %s too", h.Name)
+	}
+	for _, h := range holders {
+		if err := s.AskToStop(st, h); !errors.Is(err, errMayNotStop) {
+			t.Errorf("after the election, %s does not get a no: %v", h.Name, err)
+		}
+	}
+	heal = func() error {
+		if !part.Host.isOn {
+			part.Host.SwitchOn()
+		}
+		return nil
+	}
+	if leader.Host.program == allRoles {
+		must(t, heal()) // Until then, no machine may stop.
+	}
+	return heal
+}
+
+// findAllowedStop requires that all ways to ask agree about each host. It returns the first that may stop, and one of
+// `ashlar server` without which there is no quorum, if there is one.
+func findAllowedStop(t *testing.T, s *Site, st Status, hosts []*Host) (allowed, needed *Host, err error) {
+	for _, h := range hosts {
+		answer := s.AskToStop(st, h)
+		t.Logf("may %s stop? %v", h.Name, cmp.Or(answer, errors.New("yes")))
+		switch {
+		case answer == nil:
+			allowed = cmp.Or(allowed, h)
+		case !errors.Is(answer, errMayNotStop):
+			return nil, nil, fmt.Errorf("%s: %w", h.Name, answer)
+		case h.program == allRoles && strings.Contains(answer.Error(), "have no quorum"):
+			needed = h
+		}
+	}
+	if allowed == nil {
+		return nil, nil, errors.New("no server may stop")
+	}
+	return allowed, needed, nil
+}
+
+// findSurvivedLoss returns the first of the hosts without which status says that the cluster keeps running.
+func findSurvivedLoss(s *Site, hosts []*Host) (*Host, error) {
 	var st struct {
 		SurvivesNow struct {
 			Machines []struct {
@@ -170,28 +299,17 @@ func (tr trial) askForPromise(s *Site, h *Host) error {
 				KeepsRunning bool `json:"keeps_running"`
 			}
 		} `json:"survives_now"`
-		Blockservers []struct {
-			Node    int
-			Address string
-		}
 	}
-	text, err := asker.Ask("status", "-o", "json") // The exit code says that the cluster is not well.
+	text, err := s.findInformant().Ask("status", "-o", "json") // The exit code says that the cluster is not well.
 	if json.Unmarshal([]byte(text), &st) != nil {
-		return fmt.Errorf("there is no status: %w", err)
+		return nil, fmt.Errorf("there is no status: %w", err)
 	}
-	if tr.asksMayStop {
-		for _, n := range st.Blockservers {
-			if s.findHost(n.Address) == h {
-				_, err := asker.Ask("node", "may-stop", fmt.Sprint(n.Node))
-				return err
+	for _, h := range hosts {
+		for _, m := range st.SurvivesNow.Machines {
+			if s.findHost(m.Name) == h && m.KeepsRunning {
+				return h, nil
 			}
 		}
-		return errors.New("it has no node")
 	}
-	for _, m := range st.SurvivesNow.Machines {
-		if s.findHost(m.Name) == h && m.KeepsRunning {
-			return nil
-		}
-	}
-	return fmt.Errorf("the cluster survives only this: %+v", st.SurvivesNow.Machines)
+	return nil, fmt.Errorf("the cluster survives only this: %+v", st.SurvivesNow.Machines)
 }

@@ -31,6 +31,10 @@ type Config struct {
 	Limit time.Duration
 	// WithoutClients leaves the requests to the caller.
 	WithoutClients bool
+	// WritersNeverRest keeps the clients writing also while the site waits for its protection.
+	WritersNeverRest bool
+	// Env is added to the environment of each machine.
+	Env []string
 	// NewDrive mounts an empty drive; nil means machines.NewDrive.
 	NewDrive func(dir string, size int64) (*machines.Drive, error)
 }

@@ -32,7 +32,7 @@ type Status struct {
 	}
 	Blockservers []struct {
 		Node                  int
-		Zone, State           string
+		Address, Zone, State  string
 		Reachable, Full, Away bool
 		BadDisks              int `json:"bad_disks"`
 	}
@@ -110,7 +110,7 @@ func (s *Site) AwaitProtection() (Status, error) {
 	defer s.writersRest.Store(false)
 	return s.AwaitStatus("full protection", func(st Status) error {
 		err := s.checkProtection(st)
-		if errors.Is(err, errAtRisk) {
+		if errors.Is(err, errAtRisk) && !s.cfg.WritersNeverRest {
 			// A write is acknowledged before its last copy, so on a busy machine some new block is always at risk.
 			s.writersRest.Store(true)
 		}

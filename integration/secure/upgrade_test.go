@@ -103,12 +103,28 @@ func followUpgradePage(t *testing.T, released string) {
 	}
 	page.follow("Back up the metadata")
 	end := load(t, p.ctx, p.config("app", allEndpoints))
-	// upgrade types the page's commands for its example on another host.
-	upgrade := func(heading, example, name string) {
-		t.Helper()
-		p.must(name+"#", "mkdir -p bin && ln -sf "+binary+" bin/ashlar")
-		p.follow(strings.NewReplacer(example, name, p.host(example).address, p.host(name).address).Replace(page.blocks(heading, 1)[0]))
-	}
+	p.upgradeMetaservers(page)
+	awaitNote(oldNodes, true)
+	p.upgradeBlockservers(page)
+	p.awaitWhole()
+	awaitNote("ashlar cluster upgrade finalize", true)
+	page.follow("Hold the upgrade")
+	page.follow("Finalize the upgrade")
+	end()
+	p.await("today's feature level", func() bool { return p.status().GetFeatureLevel() == state.FeatureLevel })
+	awaitNote("finish the upgrade", false)
+	p.checkReadsBack("kept", kept)
+}
+
+// upgradeHost types the commands of the page for its example on another host.
+func (p *production) upgradeHost(page manual, heading, example, name string) {
+	p.t.Helper()
+	p.must(name+"#", "mkdir -p bin && ln -sf "+binary+" bin/ashlar")
+	p.follow(strings.NewReplacer(example, name, p.host(example).address, p.host(name).address).Replace(page.blocks(heading, 1)[0]))
+}
+
+func (p *production) upgradeMetaservers(page manual) {
+	p.t.Helper()
 	leader := ""
 	p.await("a leader", func() bool {
 		for _, m := range p.status().GetMembers() {
@@ -121,24 +137,19 @@ func followUpgradePage(t *testing.T, released string) {
 		return leader != ""
 	})
 	for _, name := range append(slices.DeleteFunc(slices.Clone(metaHosts), func(name string) bool { return name == leader }), leader) {
-		upgrade("Upgrade the metaservers", "host2", name)
+		p.upgradeHost(page, "Upgrade the metaservers", "host2", name)
 	}
-	awaitNote(oldNodes, true)
+}
+
+func (p *production) upgradeBlockservers(page manual) {
+	p.t.Helper()
 	for _, name := range blockHosts {
 		p.awaitNode("the number of the node", p.host(name).address, func(n *pb.BlockNode) bool {
 			p.words["NODE"] = fmt.Sprint(n.GetNode())
 			return true
 		})
-		upgrade("Upgrade the blockservers", "host4", name)
+		p.upgradeHost(page, "Upgrade the blockservers", "host4", name)
 	}
-	p.awaitWhole()
-	awaitNote("ashlar cluster upgrade finalize", true)
-	page.follow("Hold the upgrade")
-	page.follow("Finalize the upgrade")
-	end()
-	p.await("today's feature level", func() bool { return p.status().GetFeatureLevel() == state.FeatureLevel })
-	awaitNote("finish the upgrade", false)
-	p.checkReadsBack("kept", kept)
 }
 
 // isReady asks an upgraded server as the page says, but without TLS.
