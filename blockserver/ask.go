@@ -26,8 +26,9 @@ type search[A any] struct {
 	addrs []string
 	// limit is the timeout of one request. It also bounds how long the search keeps retrying the other metaservers.
 	limit time.Duration
-	// latency is how long the last successful request took, and may be nil. A search that asked the others sooner would
-	// cancel those requests each time, which closes their connections and has their paths checked.
+	// latency is how long the last successful request took. It is set for searches that are repeated for ever. They wait
+	// that long for the leader, and let needless requests end by themselves: cancelling one would close its connection, and
+	// have its path checked.
 	latency *atomic.Int64
 	ask     func(ctx context.Context, addr string) (A, error)
 	// isFinal reports whether an error ends the search. prefer chooses which of two other
@@ -55,9 +56,10 @@ func (s search[A]) run(ctx context.Context) (none A, failed error) {
 	defer cancel()
 	replies, open := make(chan reply), map[string]bool{}
 	line, begun := s.everybody(), time.Now()
-	patience := secondAsk
+	patience, asking := secondAsk, searching
 	if s.latency != nil {
 		patience += min(2*time.Duration(s.latency.Load()), maxPatience)
+		asking = ctx
 	}
 	hedge := time.NewTimer(patience)
 	defer hedge.Stop()
@@ -66,7 +68,7 @@ func (s search[A]) run(ctx context.Context) (none A, failed error) {
 			at := line[0]
 			line, open[at.addr] = line[1:], true
 			go func() {
-				one, cancel := context.WithTimeout(searching, s.limit)
+				one, cancel := context.WithTimeout(asking, s.limit)
 				defer cancel()
 				asked := time.Now()
 				response, err := s.ask(one, at.addr)

@@ -48,8 +48,11 @@ func TestSearchOutlivesAHangingLeader(t *testing.T) {
 func TestSearchWaitsForADistantLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var atOthers atomic.Int32
-		s := searchAmong([]string{"leader", "a", "b"}, func(_ context.Context, addr string) (string, error) {
+		s := searchAmong([]string{"leader", "a", "b"}, func(ctx context.Context, addr string) (string, error) {
 			time.Sleep(4 * secondAsk)
+			if ctx.Err() != nil {
+				t.Errorf("the request to %s was cancelled", addr)
+			}
 			if addr == "leader" {
 				return addr, nil
 			}

@@ -167,13 +167,8 @@ func (r *Replica) updateAlert(hasDoubts bool) bool {
 	return time.Since(t.alerted) < alertFor*r.cfg.Pace
 }
 
-// SuspectLinks makes an idle member check its links soon.
-func (r *Replica) SuspectLinks() {
-	t := &r.watcher.peers
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.alerted = time.Now()
-}
+// SuspectLinks makes an idle member check its links soon. One check is enough, because a failure causes more.
+func (r *Replica) SuspectLinks() { r.watcher.peers.checks.SuspectAll() }
 
 func (r *Replica) askPeer(id string, p *peer) {
 	ctx, cancel := context.WithTimeout(context.Background(), r.chooseTimeout(id, askTimeout))
