@@ -2,6 +2,7 @@ package s3
 
 import (
 	"context"
+	"errors"
 	"io"
 
 	"github.com/ashlar/ashlar/client"
@@ -24,8 +25,8 @@ func (b MovingBucket) gateway() *Gateway {
 	return &Gateway{cfg: Config{Move: b.Move}, client: b.Client}
 }
 
-// Context returns the context for calls of Client about the names that Ashlar owns.
-func (b MovingBucket) Context(ctx context.Context) (context.Context, error) {
+// markContext returns the context for calls of Client about the names that Ashlar owns.
+func (b MovingBucket) markContext(ctx context.Context) (context.Context, error) {
 	ctx = context.WithValue(ctx, movingKey{}, true)
 	if b.Delegate == nil {
 		return asGateway(ctx), nil
@@ -46,7 +47,7 @@ func (b MovingBucket) Context(ctx context.Context) (context.Context, error) {
 
 // ListFolder returns up to limit current objects and folders that have a prefix and follow a name, and whether there are more.
 func (b MovingBucket) ListFolder(ctx context.Context, prefix, after string, limit int) (page []client.VersionEntry, more bool, err error) {
-	if ctx, err = b.Context(ctx); err != nil {
+	if ctx, err = b.markContext(ctx); err != nil {
 		return nil, false, err
 	}
 	view := b.Move.View(b.Name)
@@ -56,7 +57,7 @@ func (b MovingBucket) ListFolder(ctx context.Context, prefix, after string, limi
 
 // Open returns the current object of a name, and its content, which the caller must close. It reads no content beforehand.
 func (b MovingBucket) Open(ctx context.Context, name string) (client.Object, io.ReadSeekCloser, error) {
-	ctx, err := b.Context(ctx)
+	ctx, err := b.markContext(ctx)
 	if err != nil {
 		return client.Object{}, nil, err
 	}
@@ -72,7 +73,7 @@ func (b MovingBucket) Open(ctx context.Context, name string) (client.Object, io.
 		return content.Object(), content, nil
 	}
 	found := findUnmoved(ctx, b.Name, original.Object, "")
-	o, err := (&request{gateway: b.gateway()}).statUnmoved(ctx, found, "")
+	o, err := b.authorizeRead(ctx, found)
 	if err == nil {
 		err = explainUnreadable(found.stored.Err)
 	}
@@ -81,6 +82,17 @@ func (b MovingBucket) Open(ctx context.Context, name string) (client.Object, io.
 		return client.Object{}, nil, err
 	}
 	return o, &unmovedContent{ctx: ctx, store: b.Move.Store(), original: original, version: found.stored}, nil
+}
+
+// authorizeRead is statUnmoved, which trusts a caller without a delegate. But a Deny applies to operators too.
+func (b MovingBucket) authorizeRead(ctx context.Context, found unmovedVersion) (client.Object, error) {
+	if b.Delegate == nil {
+		_, err := b.Client.Stat(ctx, b.Name, found.Name)
+		if err != nil && !errors.Is(err, client.ErrNotFound) {
+			return client.Object{}, err
+		}
+	}
+	return (&request{gateway: b.gateway()}).statUnmoved(ctx, found, "")
 }
 
 // unmovedContent reads a version in MinIO's folders.
