@@ -156,13 +156,19 @@ func (q *request) showExpiration(o client.Object) {
 		return
 	}
 	known, since := q.recallRules(), o.Modified
+	var soonest time.Time
 	if q.held.original != nil {
-		o.AgesFrom = known.unmovedAgesFrom(o.Modified, q.gateway.cfg.Now())
+		now := q.gateway.cfg.Now()
+		o.AgesFrom = known.unmovedAgesFrom(o.Modified, now)
+		soonest = now.UTC().Truncate(oneDay) // A blocked move can keep the object beyond its day.
 	}
 	if o.AgesFrom.After(since) {
 		since = o.AgesFrom
 	}
 	if date, id := known.rules.Expiration(q.name, o.Size, o.Tags.ToWire().GetTags(), since); id != "" {
+		if date.Before(soonest) {
+			date = soonest
+		}
 		q.response.Header().Set(expirationHeader, fmt.Sprintf(`expiry-date="%s", rule-id="%s"`, date.Format(http.TimeFormat), url.PathEscape(id)))
 	}
 }

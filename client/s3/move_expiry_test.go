@@ -1,6 +1,7 @@
 package s3_test
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -76,5 +77,18 @@ func TestUnmovedVersionsExpire(t *testing.T) {
 	wait.Until(t, "all but one noncurrent version expire", func() bool { return b.countCopies("/versioned/a") == 2 })
 	if b.countCopies("/versioned/deleted") > 0 {
 		t.Error("a name was copied of which nothing is due")
+	}
+}
+
+func TestHeaderOfAnOverdueObjectNamesNoPastDay(t *testing.T) {
+	tier.Need(t, tier.CI)
+	b := newMoveBed(t, func(*moveBed) {})
+	b.setRules("versioned", lifecycle.Rule{Date: time.Unix(0, 0)})
+	b.takeExpired("versioned", false)
+	today := func() string { return time.Now().UTC().Truncate(24 * time.Hour).Format(http.TimeFormat) }
+	before := today()
+	got := b.must(200, "HEAD", "/versioned/a", "").header.Get("X-Amz-Expiration")
+	if !strings.Contains(got, before) && !strings.Contains(got, today()) {
+		t.Errorf("the header is %q", got)
 	}
 }
