@@ -5,7 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/backup/carry"
+	"github.com/ashlar/ashlar/protocol/lifecycle"
 )
 
 // A version keeps its age for lifecycle rules if MinIO would have deleted it on the same day: in a move, and in an import into a
@@ -18,10 +20,22 @@ func (b *bucketImport) decideOnAges(ctx context.Context, settings []importedSett
 		return nil
 	}
 	rules := settings[at]
+	decoded, _, err := lifecycle.Decode(rules.value)
+	if err != nil || b.versioning != client.VersioningOff && countsOwnMarkers(decoded) {
+		return err
+	}
 	own, err := b.readOwnSetting(ctx, carry.Lifecycle)
 	getsRules := len(own) == 0 && !b.memory.Shared && b.memory.Brought[rules.Name] == ""
 	b.keepsAges = getsRules || rules.hash(own) == rules.hash(rules.value)
 	return err
+}
+
+// countsOwnMarkers reports whether rules both hide objects by age and keep a number of versions. If they hid an object before an
+// import has brought its last version or marker, their own marker would count too, and one version more would expire than in MinIO.
+func countsOwnMarkers(c lifecycle.Config) bool {
+	hides := func(r lifecycle.Rule) bool { return !r.Disabled && r.Days > 0 }
+	counts := func(r lifecycle.Rule) bool { return !r.Disabled && r.NewerVersions > 0 }
+	return slices.ContainsFunc(c.Rules, hides) && slices.ContainsFunc(c.Rules, counts)
 }
 
 // sourceTime returns a time that MinIO has reached, and zero for other sources.

@@ -109,6 +109,34 @@ func TestObjectsExpireOnMinIOsDay(t *testing.T) {
 	}
 }
 
+func TestOnlineImportKeepsAges(t *testing.T) {
+	w := newSmallWorld(t, 1)
+	w.minio.Restart()
+	const keepsOne = "<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays>" +
+		"<NewerNoncurrentVersions>1</NewerNoncurrentVersions></NoncurrentVersionExpiration>"
+	for bucket, actions := range map[string]string{"logs": current, "counted": current + keepsOne} {
+		w.minio.Do(http.MethodPut, bucket, nil)
+		w.minio.MC("version", "enable", "m/"+bucket)
+		w.putAged(bucket+"/old", 28)
+		w.minio.Do(http.MethodPut, bucket+"?lifecycle", ruleOf(actions, 30))
+	}
+	w.putAged("files/old", 28)
+	w.start("data")
+	soonest := time.Now().Add(30 * day).Truncate(day)
+	w.expect(0, "", "import", w.minio.URL, "--from-env")
+	if got, want := w.readExpiry(w.endpoint, "/logs/old"), w.readExpiry(w.minio.URL, "/logs/old"); !got.Equal(want) {
+		t.Errorf("the object expires on %s, not on %s", got, want)
+	}
+
+	// MinIO has no rule for files. In counted, the markers of both stores would push out the last version.
+	w.setRules("files", ruleOf(current, 30))
+	for _, path := range []string{"/files/old", "/counted/old"} {
+		if got := w.readExpiry(w.endpoint, path); got.Before(soonest) {
+			t.Errorf("%s has kept its age, and expires on %s", path, got)
+		}
+	}
+}
+
 func TestMinIOsOriginsAndSessions(t *testing.T) {
 	w := newSmallWorld(t, 1, "a")
 	w.minio.Restart()
