@@ -193,7 +193,7 @@ func (r *run) acceptRun(ctx context.Context, now sourceState) error {
 		isUnchanged = read.Fingerprint == rec.Seen.Fingerprint
 	}
 	if !isUnchanged {
-		if err := r.checkChoiceAboutRun(now); err != nil {
+		if err := r.checkChoiceAboutRun(ctx, now); err != nil {
 			return err
 		}
 		rec.restart()
@@ -209,12 +209,12 @@ func (r *run) acceptRun(ctx context.Context, now sourceState) error {
 	return r.enter(ctx, rec.Phase) // The next step may need the variable for a choice of its own.
 }
 
-func (r *run) checkChoiceAboutRun(now sourceState) error {
+func (r *run) checkChoiceAboutRun(ctx context.Context, now sourceState) error {
 	rec := r.record
 	keep := choiceFor("keep", r.client.Cluster(), now.LastStart)
 	switch {
 	case !rec.IsFreed && rec.Phase != servingBoth: // Resuming would keep the objects, buckets and users that MinIO has deleted.
-		return r.refuseUnserved()
+		return r.refuseUnserved(ctx)
 	case r.choice == keep:
 		return nil
 	case !rec.IsFreed:

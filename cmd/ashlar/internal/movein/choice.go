@@ -1,6 +1,7 @@
 package movein
 
 import (
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/minio/miniofolder"
 	"github.com/ashlar/ashlar/protocol"
@@ -75,14 +77,39 @@ func refuse(cause string, choices ...string) error {
 	return &Refusal{error: protocol.Errorf(protocol.PreconditionFailed, "%s", cause), Choices: choices}
 }
 
-// refuseUnserved is for an outdated store that no client has seen, so setting it aside hides nothing.
-func (r *run) refuseUnserved() error {
-	cause := "MinIO's data in " + r.where() + " may have changed since an unfinished move began; Ashlar has served none of its partial copy"
-	return &Refusal{
-		error:    protocol.Errorf(protocol.PreconditionFailed, "%s", cause),
-		Choices:  []string{offerAgain(r.client.Cluster()), r.describeWayBack()},
-		harmless: choiceFor("again", r.client.Cluster()),
+// refuseUnserved is for an outdated store that MinIO mode has never served. Setting it aside hides nothing, unless somebody has
+// written to it through `ashlar server`.
+func (r *run) refuseUnserved(ctx context.Context) error {
+	written, err := findWrittenBucket(ctx, r.client)
+	if err != nil {
+		return err
 	}
+	refusal := &Refusal{Choices: []string{offerAgain(r.client.Cluster()), r.describeWayBack()}}
+	use := "bucket " + written + " has objects that only Ashlar's store has"
+	if written == "" {
+		use = "Ashlar has served none of its partial copy"
+		refusal.harmless = choiceFor("again", r.client.Cluster())
+	}
+	refusal.error = protocol.Errorf(protocol.PreconditionFailed, "MinIO's data in %s may have changed since an unfinished move began; %s", r.where(), use)
+	return refusal
+}
+
+// findWrittenBucket returns a bucket with a version that was not imported, or "".
+func findWrittenBucket(ctx context.Context, c *client.Client) (string, error) {
+	for b, err := range c.ListBuckets(ctx) {
+		if err != nil {
+			return "", err
+		}
+		if b.Name == protocol.GatewayBucket || b.Name == protocol.BackupBucket {
+			continue
+		}
+		for v, err := range c.ListVersions(ctx, b.Name) {
+			if err != nil || !v.Imported {
+				return b.Name, err
+			}
+		}
+	}
+	return "", nil
 }
 
 // SetAsideUnserved is SetAside without a choice, if err has refused a store that no client has seen. Otherwise it returns err.
