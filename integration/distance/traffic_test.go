@@ -44,8 +44,8 @@ func TestTraffic(t *testing.T) {
 		b := startBed(t, deploy, ashlar)
 		b.setRoundTrip(120 * time.Millisecond)
 		writer := b.listOthers(b.findLeader())[0].s3
-		b.holdTraffic("at rest", 1.6, func() {})
-		b.holdTraffic("with a small write every five seconds", 1.9, func() {
+		b.holdTraffic("at rest", 1.3, func() {})
+		b.holdTraffic("with a small write every five seconds", 1.6, func() {
 			answer, err := writer.Do(t.Context(), s3test.Request{Method: http.MethodPut, Path: objectPath("log"), Body: make([]byte, 100)})
 			if err != nil || answer.Status != http.StatusOK {
 				t.Errorf("a write: %v, %v", answer, err)

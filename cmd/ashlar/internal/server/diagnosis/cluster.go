@@ -58,6 +58,10 @@ func ReadCluster[T any](ctx context.Context, c *client.Client, read func(context
 	second := make(chan Reading[T], 1)
 	go func() {
 		sleep.For(delay, staleDelay)
+		if err := ctx.Err(); err != nil { // A request that is begun and cancelled would have its path checked.
+			second <- Reading[T]{Err: protocol.Errorf(protocol.Canceled, "reading the status of the cluster: %w", err)}
+			return
+		}
 		r := ask(true, client.WithLevel(client.Stale))
 		if leader := (Facts{Status: r.Status}).findLeader(); leader != nil {
 			address := leader.GetClientAddress()
