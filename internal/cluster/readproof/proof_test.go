@@ -20,12 +20,11 @@ func TestWhenAProofHolds(t *testing.T) {
 		after func(p *Proof)
 		floor uint64
 	}{
-		"a later read":                      {func(p *Proof) { learn(p, 8, nothing) }, 8},
-		"a response of an earlier release":  {func(p *Proof) { p.Learn(&Call{}, 0) }, 0},
-		"a read that began before a drop":   {func(p *Proof) { p.Drop(); learn(p, 8, p.Drop) }, 0},
-		"a new proof keeps what was seen":   {func(p *Proof) { learn(p, 9, p.Drop); learn(p, 8, nothing) }, 9},
-		"the response has begun":            {func(p *Proof) { p.End(); learn(p, 8, nothing) }, 0},
-		"reads on a floor do not extend it": {func(p *Proof) { learn(p, 8, func() { time.Sleep(maxAge) }) }, 0},
+		"a later read":                     {func(p *Proof) { learn(p, 8, nothing) }, 8},
+		"a response of an earlier release": {func(p *Proof) { p.Learn(&Call{}, 0) }, 0},
+		"a read that began before a drop":  {func(p *Proof) { p.Drop(); learn(p, 8, p.Drop) }, 0},
+		"a new proof keeps what was seen":  {func(p *Proof) { learn(p, 9, p.Drop); learn(p, 8, nothing) }, 9},
+		"the response has begun":           {func(p *Proof) { p.End(); learn(p, 8, nothing) }, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p := &Proof{}
@@ -36,6 +35,17 @@ func TestWhenAProofHolds(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestReadsOnAFloorDoNotExtendAProof(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &Proof{}
+		learn(p, 5, func() {})
+		learn(p, 8, func() { time.Sleep(maxAge) })
+		if floor, _ := p.Begin(); !floor.IsZero() {
+			t.Errorf("the floor is still %s", floor)
+		}
+	})
 }
 
 func TestAnUnknownHeaderIsIgnored(t *testing.T) {
