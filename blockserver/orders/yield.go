@@ -2,7 +2,7 @@ package orders
 
 import (
 	"context"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -45,22 +45,40 @@ func (w *Worker) awaitLink(ctx context.Context, t task) bool {
 	return !yields(t.batch, t.order) || w.cfg.Users.AwaitLink(ctx)
 }
 
-// measureTransfer returns the context for a transfer of size bytes. end tells the throttle for how long they have moved,
-// which leaves out the time of this node's disk.
+// measureTransfer returns the context for a transfer of size bytes. end tells the throttle for how long they have moved.
 func (w *Worker) measureTransfer(ctx context.Context, size int) (measured context.Context, end func()) {
 	all := w.transfers
 	endedBefore := all.endedBytes.Load()
 	all.begunBytes.Add(int64(size))
-	var first, last atomic.Pointer[time.Time]
-	measured = rpc.OnProgress(ctx, func() {
-		now := new(time.Now())
-		first.CompareAndSwap(nil, now)
-		last.Store(now)
-	})
-	return measured, func() {
+	var link linkTime
+	return rpc.OnProgress(ctx, link.noteMove), func() {
 		all.endedBytes.Add(int64(size))
-		if moved := last.Load(); moved != nil {
-			w.cfg.Users.NoteTransfer(all.begunBytes.Load()-endedBefore, moved.Sub(*first.Load()))
-		}
+		w.cfg.Users.NoteTransfer(all.begunBytes.Load()-endedBefore, link.total())
 	}
+}
+
+// linkTime is the time from the first to the last bytes of a transfer, without its longest silence. A thin link causes many
+// short silences. A single long one is that of a source with a slow disk, or of one that hangs.
+type linkTime struct {
+	mu           sync.Mutex
+	last         time.Time
+	sum, longest time.Duration
+}
+
+func (l *linkTime) noteMove() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	if !l.last.IsZero() {
+		silence := now.Sub(l.last)
+		l.sum += silence
+		l.longest = max(l.longest, silence)
+	}
+	l.last = now
+}
+
+func (l *linkTime) total() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.sum - l.longest
 }

@@ -128,6 +128,9 @@ func (n *node) serve(conn net.Conn, to *link) {
 		}
 		head := fmt.Appendf(nil, "HTTP/1.1 200 OK\r\n%s: %s\r\nContent-Encoding: zstd\r\nContent-Length: %d\r\n\r\n",
 			protocol.HeaderRequest, req.Header.Peek(protocol.HeaderRequest), len(frames))
+		if n.w.readTime > 0 {
+			<-time.After(n.w.readTime)
+		}
 		begun := time.Now()
 		for packet := range slices.Chunk(append(head, frames...), 16<<10) {
 			if n.w.mutant == fixedDeadline && time.Since(begun) > rpc.DefaultTimeout {

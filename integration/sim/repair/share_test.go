@@ -43,6 +43,27 @@ func TestRepairLeavesHalfOfAThinLinkToClients(t *testing.T) {
 	}
 }
 
+// TestRepairDoesNotTakeASlowDiskForAThinLink: the sources are on a LAN, and each read waits for their disks.
+func TestRepairDoesNotTakeASlowDiskForAThinLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := shape{nodes: 4, lost: 1, blocks: 40, blockSize: 100 << 10, percentUsed: 30, rate: 100 << 20}
+		w := &world{shape: s, t: t, begun: time.Now(), readTime: 300 * time.Millisecond}
+		w.result.Counts = map[string]int{}
+		w.build(1)
+		w.all[0].isLost = true
+		go w.sendRequests(5 * time.Second)
+		w.repair()
+		if w.result.Failure != "" {
+			t.Fatal(w.result.Failure)
+		}
+		for _, n := range w.all[1:] {
+			if waited := n.config.Users.Waited(); waited > 0 {
+				t.Errorf("the repair of node %d has paused for %v", n.id, waited)
+			}
+		}
+	})
+}
+
 // sendRequests plays a client of every node, until the test ends.
 func (w *world) sendRequests(every time.Duration) {
 	for sleep.For(w.t.Context(), every) {

@@ -45,6 +45,8 @@ type world struct {
 	hashes []protocol.Hash
 	// hadLastCopy is set if the loss has left some block with one copy.
 	hadLastCopy bool
+	// readTime is how long a node needs to begin its response with a block.
+	readTime time.Duration
 
 	mu      sync.Mutex
 	result  seeded.Result
