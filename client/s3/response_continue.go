@@ -2,6 +2,7 @@ package s3
 
 import (
 	"io"
+	"log/slog"
 	"net/http"
 	"strings"
 	"sync"
@@ -13,8 +14,9 @@ import (
 // be sent early, because it says that the content is stored. So the gateway keeps the connection moving in two other
 // ways: it reads ahead for a client that still sends, and repeats 100 Continue for one that waits for the response.
 //
-// Other clients get neither. Those written in Go, such as rclone and restic, do not restart their timeout at an interim
-// response, and older ones fail at the sixth.
+// Other clients get neither. rclone and restic limit the time from their last write to the final response, whatever
+// arrives meanwhile. Reading more slowly does not shorten it either, because a part of rclone fits into the socket
+// buffers. For them, the gateway logs which timeout to raise.
 const (
 	// readAheadStep is enough to wake a sender. Linux does that when a third of its socket buffer is free, which has up to 4 MiB.
 	readAheadStep = 2 << 20
@@ -22,12 +24,20 @@ const (
 	maxReadAhead = 16 << 20
 	// maxContinues bounds the interim responses to one request. They last for half an hour.
 	maxContinues = 90
+	// longWait is the time without a read after which the gateway warns. It is less than half of the five minutes of rclone
+	// and restic, because the last two blocks of a body may each wait after the client has written them.
+	longWait = 2 * time.Minute
+	// longWaitOfBotocore applies if the client cannot get 100 Continue.
+	longWaitOfBotocore = 40 * time.Second
+	// smallUpload is the size below which the upload of another client is not watched. Small blocks pass the large ones that wait.
+	smallUpload = 64 << 10
 )
 
 // keptUpload reads the content of an upload, and keeps its client from timing out while nobody reads.
 type keptUpload struct {
-	q    *request
-	done chan struct{}
+	q          *request
+	isBotocore bool
+	done       chan struct{}
 
 	mu     sync.Mutex
 	source io.Reader
@@ -37,16 +47,20 @@ type keptUpload struct {
 	// moved means that the connection has carried something since the last check.
 	moved     bool
 	continues int
+	// waited is the time since the last Read, in whole checks.
+	waited time.Duration
 }
 
 // keepUploading returns the reader to use instead of content. The caller must not touch the response until it has
 // called stop.
 func (q *request) keepUploading(content io.Reader) (kept io.Reader, stop func()) {
 	agent := q.http.UserAgent()
-	if !strings.Contains(agent, "aws-cli/") && !strings.Contains(agent, "Botocore/") {
+	isBotocore := strings.Contains(agent, "aws-cli/") || strings.Contains(agent, "Botocore/")
+	isSmall := 0 <= q.http.ContentLength && q.http.ContentLength < smallUpload
+	if isSmall && !isBotocore {
 		return content, func() {}
 	}
-	u := &keptUpload{q: q, source: content, done: make(chan struct{})}
+	u := &keptUpload{q: q, isBotocore: isBotocore, source: content, done: make(chan struct{})}
 	var watching sync.WaitGroup
 	watching.Go(u.watch)
 	return u, func() {
@@ -61,6 +75,7 @@ func (q *request) keepUploading(content io.Reader) (kept io.Reader, stop func())
 func (u *keptUpload) Read(p []byte) (int, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	u.waited = 0
 	if len(u.ahead) == 0 {
 		return u.readSource(p)
 	}
@@ -96,20 +111,42 @@ func (u *keptUpload) watch() {
 			continue
 		}
 		isSilent := !u.moved
-		if isSilent {
+		if isSilent && u.isBotocore {
 			u.sendContinue()
 			u.readAhead()
 		}
+		u.waited += maxSilence
+		u.warnOfTimeout()
 		u.moved = isSilent
 		u.mu.Unlock()
 	}
 }
 
-// sendContinue responds only to a client that has asked for 100 Continue. A proxy that would not pass it on, such as
-// nginx, removes that header.
+// warnOfTimeout logs once for each long wait of a client that the gateway cannot keep waiting.
+func (u *keptUpload) warnOfTimeout() {
+	q, limit, flags := u.q, longWait, "rclone --timeout 1h, or restic --stuck-request-timeout 1h"
+	if u.isBotocore {
+		if u.takesContinue() {
+			return
+		}
+		limit, flags = longWaitOfBotocore, "aws --cli-read-timeout 0"
+	}
+	if u.waited != limit {
+		return
+	}
+	q.gateway.repeats.Log(q.gateway.cfg.Logger, incident{q.operation.name, flags}, slog.LevelWarn,
+		"an upload waits so long to be stored that its client may time out; if the link between the servers is thin, raise the client's timeout",
+		"request", q.id, "path", clip(q.http.URL.Path), "remote", q.http.RemoteAddr, "waited", u.waited, "example", flags)
+}
+
+// takesContinue reports whether the client has asked for 100 Continue. A proxy that would not pass it on, such as nginx,
+// removes that header.
+func (u *keptUpload) takesContinue() bool {
+	return u.q.http.ProtoAtLeast(1, 1) && expectsContinue(u.q.http)
+}
+
 func (u *keptUpload) sendContinue() {
-	r := u.q.http
-	if u.continues < maxContinues && r.ProtoAtLeast(1, 1) && expectsContinue(r) {
+	if u.continues < maxContinues && u.takesContinue() {
 		u.continues++
 		u.q.response.ResponseWriter.WriteHeader(http.StatusContinue)
 	}

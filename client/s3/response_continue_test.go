@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"testing/iotest"
 	"testing/synctest"
@@ -42,14 +44,17 @@ func TestAWaitingUploadKeepsItsConnectionMoving(t *testing.T) {
 		size, memory        int
 		waits               time.Duration
 		sent, continues     int
+		// flag is what the one warning recommends, if there is one.
+		flag string
 	}{
-		{"a short wait", cli, expect, 8 << 20, 1 << 30, 2*maxSilence - time.Second, 1, 0},
-		{"a client that still sends", cli, expect, 8 << 20, 1 << 30, minute, 1 + 3*readAheadStep, 3},
-		{"a client that has sent all", boto, expect, 1, 1 << 30, minute, 1, 3},
-		{"behind nginx", cli, "", 3 << 20, 1 << 30, minute, 3 << 20, 0},
-		{"little memory", cli, expect, 8 << 20, readAheadStep, minute, 1 + readAheadStep, 3},
-		{"the limits", cli, expect, 2 * maxReadAhead, 1 << 30, time.Hour + time.Second, 1 + maxReadAhead, maxContinues},
-		{"a client in Go", "rclone/v1.60.1", expect, 8 << 20, 1 << 30, minute, 1, 0},
+		{"a short wait", cli, expect, 8 << 20, 1 << 30, 2*maxSilence - time.Second, 1, 0, ""},
+		{"a client that still sends", cli, expect, 8 << 20, 1 << 30, minute, 1 + 3*readAheadStep, 3, ""},
+		{"a client that has sent all", boto, expect, 1, 1 << 30, minute, 1, 3, ""},
+		{"behind nginx", cli, "", 3 << 20, 1 << 30, minute, 3 << 20, 0, "--cli-read-timeout"},
+		{"little memory", cli, expect, 8 << 20, readAheadStep, minute, 1 + readAheadStep, 3, ""},
+		{"the limits", cli, expect, 2 * maxReadAhead, 1 << 30, time.Hour + time.Second, 1 + maxReadAhead, maxContinues, ""},
+		{"a client in Go", "rclone/v1.60.1", expect, 8 << 20, 1 << 30, minute, 1, 0, ""},
+		{"a long wait of a client in Go", "rclone/v1.60.1", expect, 8 << 20, 1 << 30, 4 * minute, 1, 0, "rclone --timeout"},
 	} {
 		for _, readsOn := range []bool{true, false} {
 			synctest.Test(t, func(t *testing.T) {
@@ -57,7 +62,9 @@ func TestAWaitingUploadKeepsItsConnectionMoving(t *testing.T) {
 				sender := &waitingClient{body: io.MultiReader(bytes.NewReader(content), iotest.ErrReader(refusal))}
 				a := newAdmission(Config{MaxMemory: MinMemory})
 				a.transfers, a.growth.measure = rpc.NewShareWith("KiB", int64(c.memory>>10), fairness), func() (int64, int64) { return 0, 0 }
-				q := &request{gateway: &Gateway{admission: a}, http: httptest.NewRequest("PUT", "/bucket/name", nil), response: &responseWriter{ResponseWriter: sender}}
+				var log strings.Builder
+				g := &Gateway{admission: a, cfg: Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}}
+				q := &request{gateway: g, http: httptest.NewRequest("PUT", "/bucket/name", sender), response: &responseWriter{ResponseWriter: sender}}
 				q.http.Header = http.Header{"User-Agent": {c.agent}, "Expect": {c.expect}}
 				kept, stop := q.keepUploading(sender)
 				first := make([]byte, 1)
@@ -75,6 +82,9 @@ func TestAWaitingUploadKeepsItsConnectionMoving(t *testing.T) {
 					}
 				}
 				stop()
+				if got := log.String(); strings.Count(got, "\n") != min(len(c.flag), 1) || !strings.Contains(got, c.flag) {
+					t.Errorf("%s: the log has %q, want the flag %q", c.name, got, c.flag)
+				}
 				if used := a.transfers.Used(); used != 0 {
 					t.Errorf("%s: %d KiB are still charged", c.name, used)
 				}
