@@ -214,8 +214,8 @@ func (b *farBed) listOperations() []timedOperation {
 		})},
 		{"SDK: delete", "delete", 2, 4, deleting(func(name string) { b.must(b.sdk.Delete(b.ctx, farBucket, name)) })},
 		{"S3: HEAD", "lookup", 2, 0, always(func() { b.send(http.MethodHead, "old/small", nil, nil) })},
-		{"S3: list", "bucket/get list", 4, 0, always(func() { b.send(http.MethodGet, "", url.Values{"list-type": {"2"}, "prefix": {"old/"}}, nil) })},
-		{"S3: list a full page", "bucket/get list", 4, 0, always(func() {
+		{"S3: list", "bucket/get list", 3, 0, always(func() { b.send(http.MethodGet, "", url.Values{"list-type": {"2"}, "prefix": {"old/"}}, nil) })},
+		{"S3: list a full page", "bucket/get list", 3, 0, always(func() {
 			b.send(http.MethodGet, "", url.Values{"list-type": {"2"}, "prefix": {"old/"}, "max-keys": {"1"}}, nil)
 		})},
 		{"S3: GET 64 KiB", "lookup", 3, 0, always(func() { b.send(http.MethodGet, "old/small", nil, nil) })},
@@ -227,8 +227,8 @@ func (b *farBed) listOperations() []timedOperation {
 			parts++
 			b.putPart("parts", upload, parts, content)
 		})},
-		// Its seven steps take long enough that their waits behind other calls of Raft add up to one more round trip.
-		{"S3: complete an upload", "bucket/get lookup bucket/get list list lookup commit delete", 14 + 1, 8, func() func() {
+		// Its second commit may wait for Raft's call that tells the followers of the first.
+		{"S3: complete an upload", "bucket/get lookup bucket/get list list lookup commit delete", 10 + 1, 8, func() func() {
 			name := b.newName()
 			id := b.createUpload(name)
 			etag := b.putPart(name, id, 1, randomBytes(b.random, small))
