@@ -2,6 +2,7 @@ package disks
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
@@ -32,6 +33,9 @@ type marker struct {
 	Disk string `json:"disk,omitempty"`
 	// KeyID names the key of an encrypted disk.
 	KeyID string `json:"encrypted_with_key,omitempty"`
+	// OwnName is only set in the file, for a machine that is not named after its zone. Releases before 0.9 take the
+	// field "name" for the zone, so that field always has the zone.
+	OwnName string `json:"own_name,omitempty"`
 	Record
 }
 
@@ -69,6 +73,8 @@ func parseMarker(text []byte) (*marker, error) {
 	case !m.isValid():
 		return nil, protocol.Errorf(protocol.Corrupt, "is damaged: it does not describe a machine")
 	}
+	m.SetNames(cmp.Or(m.OwnName, m.Name), m.Name)
+	m.OwnName = ""
 	return m, nil
 }
 
@@ -118,6 +124,9 @@ func appendChecksum(fields []byte) []byte {
 
 // Encode returns the text of the marker file.
 func (m marker) Encode() ([]byte, error) {
+	if m.OtherZone != "" {
+		m.OwnName, m.Name = m.Name, m.OtherZone
+	}
 	text, err := json.MarshalIndent(m, "", "  ")
 	return appendChecksum(bytes.TrimSuffix(text, []byte("\n}"))), err
 }

@@ -22,8 +22,8 @@ type Record struct {
 	Machine  protocol.ID `json:"machine"`
 	// Name is the machine of the blockservers, and the label of the metaservers.
 	Name string `json:"name"`
-	// OtherZone is the zone of the blockservers, unless that is Name.
-	OtherZone string `json:"zone,omitempty"`
+	// OtherZone is the zone of the blockservers, unless that is Name. See marker.OwnName for how it is stored.
+	OtherZone string `json:"-"`
 	// WantsZoneAsName means that the zone has changed, and the machine takes its name if no other machine has it.
 	WantsZoneAsName bool `json:"wants_zone_as_name,omitempty"`
 	// Cluster is zero until the machine has founded or joined one.
