@@ -66,6 +66,7 @@ func Refuse(cost string) error {
 func check(ctx context.Context, c damage.Asker, status *pb.ClusterStatus, l Loss, acceptLoss bool) (Result, error) {
 	cost, err := Count(ctx, c, status, l.Nodes, nil)
 	result := NewResult(l.What, l.Nodes, cost.Count)
+	result.Notes = l.notes
 	if err != nil {
 		return result, err
 	}
@@ -89,6 +90,7 @@ type Loss struct {
 	What    string
 	Nodes   []uint32
 	Members []string
+	notes   []string
 }
 
 func (l *Loss) addNode(n *pb.BlockNode) error {
@@ -122,6 +124,7 @@ func findMachines(status *pb.ClusterStatus, all []*pb.NodeInfo, names []string) 
 	if err != nil {
 		return l, err
 	}
+	l.notes = DescribeRestOfZones(names, machines, status.GetNodes())
 	for _, n := range status.GetNodes() {
 		if !slices.Contains(machines, topology.MachineOf(n)) && !slices.Contains(hosts, hostport.Host(n.GetAddress())) {
 			continue

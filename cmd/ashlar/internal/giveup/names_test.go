@@ -87,3 +87,57 @@ func TestAMachineIsNotItsWholeZone(t *testing.T) {
 		}
 	}
 }
+
+func TestTheNameOfAZoneTakesNoOtherDisksSilently(t *testing.T) {
+	var all []*pb.NodeInfo
+	for i, n := range []*pb.BlockNode{
+		{Zone: "home", Machine: "home"},
+		{Zone: "home", Machine: "second"},
+		{Zone: "shed", Machine: "shed", State: pb.NodeState_NODE_STATE_REMOVED},
+		{Zone: "shed", Machine: "successor"},
+		{Zone: "shelf", Machine: "split"},
+		{Zone: "split", Machine: "split"},
+		{Zone: "gone", Machine: "gone", State: pb.NodeState_NODE_STATE_REMOVED},
+	} {
+		n.Node, n.Address = uint32(i+1), n.Machine+"-host:1"
+		all = append(all, &pb.NodeInfo{Node: n})
+	}
+	const unknown = "there is no machine"
+	for names, want := range map[string]struct{ drained, removed string }{
+		"home":        {"[1] [home means one machine, not its zone. For the whole zone, also name second.]", "[1] [home means"},
+		"home,second": {"[1 2] []", "[1 2] []"},
+		"shed":        {unknown, "[] [shed means"},
+		"shelf":       {unknown, unknown},
+		"gone":        {"[] []", "[] []"},
+	} {
+		expect := func(nodes []uint32, notes []string, err error, want string) {
+			t.Helper()
+			got := fmt.Sprint(nodes, notes)
+			if err != nil {
+				got = err.Error()
+			}
+			if !strings.Contains(got, want) {
+				t.Errorf("%s: got %s, want %s", names, got, want)
+			}
+		}
+		found, notes, err := FindNodes(strings.Split(names, ","), all)
+		var nodes []uint32
+		for _, n := range found {
+			nodes = append(nodes, n.GetNode())
+		}
+		expect(nodes, notes, err, want.drained)
+		loss, err := findMachines(&pb.ClusterStatus{Nodes: listMembers(all)}, all, strings.Split(names, ","))
+		expect(loss.Nodes, loss.notes, err, want.removed)
+	}
+}
+
+func TestAMachineIsRemovedWithItsNodesBeforeTheUpgradeIsFinalized(t *testing.T) {
+	status := &pb.ClusterStatus{
+		Nodes:   []*pb.BlockNode{{Node: 1, Zone: "home", Address: "a:1"}, {Node: 2, Zone: "home", Address: "b:1"}},
+		Members: []*pb.MetaMember{{Id: "mb", Machine: "b", ClientAddress: "b:2", Silent: true}},
+	}
+	all := []*pb.NodeInfo{{Node: status.Nodes[0]}, {Node: status.Nodes[1]}}
+	if loss, err := findMachines(status, all, []string{"b"}); err != nil || fmt.Sprint(loss.Nodes, loss.Members) != "[2] [mb]" {
+		t.Errorf("b is %+v: %v", loss, err)
+	}
+}

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 
@@ -11,7 +10,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
 	"github.com/ashlar/ashlar/internal/cluster/decommission"
-	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -28,23 +26,23 @@ func drainMachines(ctx context.Context, a *app.App, names []string, wait bool) e
 	if err != nil {
 		return err
 	}
-	machines := giveup.ResolveNames(names, all)
-	var known []string
+	found, notes, err := giveup.FindNodes(names, all)
+	if err != nil {
+		return err
+	}
+	for _, note := range notes {
+		a.Screen.Notef("%s", note)
+	}
 	var nodes []uint32
 	var changes []*pb.NodeChange
-	for _, info := range all {
-		n := info.GetNode()
-		known = append(known, topology.MachineOf(n))
-		switch state := n.GetState(); {
-		case !slices.Contains(machines, topology.MachineOf(n)), state == pb.NodeState_NODE_STATE_REMOVED, state == pb.NodeState_NODE_STATE_DRAINED:
-		case state == pb.NodeState_NODE_STATE_DRAINING:
+	for _, n := range found {
+		switch n.GetState() {
+		case pb.NodeState_NODE_STATE_DRAINED:
+		case pb.NodeState_NODE_STATE_DRAINING:
 			nodes = append(nodes, n.GetNode())
 		default:
 			nodes, changes = append(nodes, n.GetNode()), append(changes, &pb.NodeChange{Node: n.GetNode(), Kind: pb.NodeChange_DRAIN})
 		}
-	}
-	if err := giveup.CheckNames(machines, known); err != nil {
-		return err
 	}
 	if len(changes) == 0 {
 		a.Screen.Notef("no node is left to drain")

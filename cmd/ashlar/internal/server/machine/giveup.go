@@ -377,6 +377,7 @@ func (m *Machine) finishGiveUp(ctx context.Context, r verdict.Request, status *p
 			notes = append(notes, name+" keeps its nodes, because they respond.")
 		}
 	}
+	notes = append(notes, giveup.DescribeRestOfZones(r.Machines, r.Machines, status.GetNodes())...)
 	if result.NewGroup && status.GetPausedClasses() != 0 {
 		notes = append(notes, "Garbage collection is paused. Check your newest objects, and then run `ashlar gc resume`.")
 	}
