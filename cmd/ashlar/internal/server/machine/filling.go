@@ -109,8 +109,14 @@ func (m *Machine) isAlone(status *pb.ClusterStatus) bool {
 // isHere reports whether n is a node of this machine or of its predecessor.
 func (m *Machine) isHere(n *pb.BlockNode) bool {
 	r := m.disks.Record()
-	return slices.ContainsFunc(r.Disks, func(e disks.Entry) bool { return m.isNodeOf(e, n) }) ||
-		topology.MachineOf(n) == r.Name && (m.cfg.BasePort == 0 || m.hasAddress(n.GetAddress(), disks.Max, ports.Block))
+	switch {
+	case slices.ContainsFunc(r.Disks, func(e disks.Entry) bool { return m.isNodeOf(e, n) }):
+		return true
+	case topology.MachineOf(n) == r.Name:
+		return m.cfg.BasePort == 0 || m.hasPortOf(n)
+	}
+	// A node that has last registered below topology.NamesLevel has only the zone.
+	return n.GetMachine() == "" && n.GetZone() == r.Zone() && m.hasPortOf(n)
 }
 
 // isMemberHere is isHere for a metaserver.

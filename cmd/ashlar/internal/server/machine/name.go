@@ -132,3 +132,16 @@ func (m *Machine) followName(status *pb.ClusterStatus) (isRenamed bool, err erro
 	m.log.Info("this machine has a new name; the first machine of a zone is named after it", "name", name, "former_name", r.Name, "zone", r.Zone())
 	return true, nil
 }
+
+// runsUnderFormerName reports whether a role has yet to restart with the machine's name.
+func (m *Machine) runsUnderFormerName(status *pb.ClusterStatus) bool {
+	r := m.disks.Record()
+	isFormer := func(name string) bool { return name != "" && name != r.Name }
+	return slices.ContainsFunc(r.Disks, func(e disks.Entry) bool {
+		isFormerNode := func(n *pb.BlockNode) bool { return m.isNodeOf(e, n) && n.GetReachable() && isFormer(n.GetMachine()) }
+		isFormerMember := func(member *pb.MetaMember) bool {
+			return member.GetId() == e.Meta.ID && !member.GetSilent() && isFormer(member.GetMachine())
+		}
+		return slices.ContainsFunc(status.GetNodes(), isFormerNode) || slices.ContainsFunc(status.GetMembers(), isFormerMember)
+	})
+}

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
@@ -70,5 +71,35 @@ func TestAnotherZoneRenamesAMachineIfTheNameIsFree(t *testing.T) {
 		if r := m.disks.Record(); err != nil || r.Name != want || r.Zone() != zone || r.WantsZoneAsName {
 			t.Errorf("in %q, the record is %+v: %v", zone, r, err)
 		}
+	}
+}
+
+func TestARenamedMachineWaitsForItsRoles(t *testing.T) {
+	m, status := openPeer(t)
+	m.disks.Amend(func(r *disks.Record) { r.Disks[0].Meta.ID = "own" })
+	node, member := status.Nodes[1], &pb.MetaMember{Id: "own"}
+	status.Members = []*pb.MetaMember{member, {Id: "other", Machine: "b"}}
+	for _, c := range []struct {
+		node, member   string
+		respond, waits bool
+	}{{"a", "a", true, false}, {"", "a", true, false}, {"old", "a", true, true}, {"a", "old", true, true}, {"old", "old", false, false}} {
+		node.Machine, node.Reachable = c.node, c.respond
+		member.Machine, member.Silent = c.member, !c.respond
+		if m.runsUnderFormerName(status) != c.waits {
+			t.Errorf("%+v does not hold", c)
+		}
+	}
+}
+
+func TestAPredecessorIsFoundByItsZoneIfItRegisteredNoMachine(t *testing.T) {
+	m, status := openPeer(t)
+	m.disks.Amend(func(r *disks.Record) { r.SetNames("second", "a") })
+	for _, n := range status.Nodes {
+		n.State, n.Reachable = pb.NodeState_NODE_STATE_UP, true
+	}
+	status.Nodes = append(status.Nodes,
+		&pb.BlockNode{Node: 2, Zone: "a", Address: "first:7420"}, &pb.BlockNode{Node: 3, Zone: "a", Address: m.cfg.address(ports.Block(0))})
+	if nodes, _ := m.findPredecessor(status); !slices.Equal(nodes, []uint32{3}) {
+		t.Errorf("the predecessor has the nodes %v", nodes)
 	}
 }

@@ -157,7 +157,9 @@ func (m *Machine) listSucceeded() []disks.Entry {
 // read from an outdated disk.
 func (m *Machine) findPredecessor(status *pb.ClusterStatus) (nodes []uint32, members []string) {
 	r, succeeded := m.disks.Record(), m.listSucceeded()
-	all := nodesIn(status, r.Name)
+	all := slices.DeleteFunc(slices.Clone(status.GetNodes()), func(n *pb.BlockNode) bool {
+		return n.GetState() == pb.NodeState_NODE_STATE_REMOVED || !m.isHere(n)
+	})
 	present := slices.DeleteFunc(r.Disks, func(e disks.Entry) bool { return disks.FindEntry(succeeded, e.ID) != nil })
 	var own []uint32
 	for _, e := range present {

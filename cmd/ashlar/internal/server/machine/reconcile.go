@@ -165,7 +165,7 @@ func (m *Machine) adaptRoles(ctx context.Context, status *pb.ClusterStatus) (sta
 		removal = errors.Join(removal, err)
 	}
 	filling := m.followFilling(ctx, status, started && err == nil)
-	return started && m.haveBlockserversStarted(status), errors.Join(removal, err, filling)
+	return started && m.haveBlockserversStarted(status) && !m.runsUnderFormerName(status), errors.Join(removal, err, filling)
 }
 
 // addMetaserver starts one more metaserver if the cluster wants it, and the others have started.
