@@ -124,12 +124,8 @@ func (c *Cluster) zoneLosses() (losses []loss, unplaced string) {
 	if len(zones) < 2 || zones[0] == "" || !slices.ContainsFunc(zones, isWide) {
 		return nil, ""
 	}
-	isIn := func(m Metaserver, zone string) bool {
-		if m.Zone != "" {
-			return m.Zone == zone
-		}
-		return slices.Contains(hostsOf[zone], m.Host)
-	}
+	// A metaserver is lost with its machine, also if it names another zone than the other servers there.
+	isIn := func(m Metaserver, zone string) bool { return slices.Contains(hostsOf[zone], m.Host) }
 	for _, m := range c.Metaservers {
 		if !m.Voter || slices.ContainsFunc(zones, func(zone string) bool { return isIn(m, zone) }) {
 			continue

@@ -65,3 +65,11 @@ func TestASiteWithOnlyAMetaserver(t *testing.T) {
 		t.Errorf("the loss of a zone: %v", zone)
 	}
 }
+
+func TestAMistypedZoneDoesNotTakeAMetaserverOutOfItsSite(t *testing.T) {
+	c := build("VN VN VN N", 3, 2, atSites("xxyz", true))
+	c.Metaservers[1].Zone = "X"
+	if zone := Now(c).GetZone(); zone == nil || zone.GetKeepsRunning() {
+		t.Errorf("the loss of a zone: %v", zone)
+	}
+}
