@@ -29,6 +29,8 @@ func sampleRowsLevel9() []sample {
 			Imported: &record.Imported{AgeMs: 1}, Replaced: &record.Replacement{SourceUnixMs: 2, AgeMs: 3},
 		}},
 		{"row bucket with the clock of a source", &record.Bucket{SourceClock: &record.SourceClock{UnixMs: 1, ElapsedMs: 2}}},
+		{"row node with a machine", &record.Node{Machine: "machine"}},
+		{"row metaserver with a zone", &record.MetaMember{Zone: "zone"}},
 	}
 }
 
