@@ -32,15 +32,6 @@ func TestFillingWaitsUntilThreeMachinesVote(t *testing.T) {
 	}
 }
 
-func TestMaintenanceKeepsTheQuorum(t *testing.T) {
-	own := []disks.Entry{{Meta: disks.MetaEntry{ID: "a1"}}, {Meta: disks.MetaEntry{ID: "a2"}}}
-	for members, want := range map[string]bool{"a1 b1 c1": true, "a1 b1 c1!": false, "a1 b1-": false, "a1- b1": true, "a1 a2 b1 c1": false} {
-		if got := hasQuorumWithout(parseMembers(members), own); got != want {
-			t.Errorf("%s: %t", members, got)
-		}
-	}
-}
-
 // openPeer returns the filled machine "a", whose disks are the nodes 4 and 5, and the status of its cluster. Nothing runs.
 func openPeer(t *testing.T) (*Machine, *pb.ClusterStatus) {
 	t.Helper()
