@@ -50,3 +50,29 @@ func TestFreeingThatAnEarlierReleaseBegan(t *testing.T) {
 	w.awaitState(ended)
 	w.expectAllFreed()
 }
+
+func TestFreeingThatThePreviousReleaseBegan(t *testing.T) {
+	t.Run("on the way", func(t *testing.T) {
+		w := newFullWorld(t, fullVolume(1))
+		w.SetBinary(cluster.BuildReleased(t, t.Context(), cluster.EighthRelease))
+		w.chooseFreeing()
+		w.killServerAt("unlinkat", w.findLeft("xl.meta")...)
+		w.SetBinary(ashlar)
+		w.startOnVolume()
+		w.expectAllFreed()
+	})
+	t.Run("after the move", func(t *testing.T) {
+		w := newSmallWorld(t, 1, "a", "b")
+		w.SetBinary(cluster.BuildReleased(t, t.Context(), cluster.EighthRelease))
+		w.startOnVolume()
+		w.killFreeAt(w.find("files/b/xl.meta")[0])
+		w.Stop()
+		w.SetBinary(ashlar)
+		w.startOnVolume()
+		w.expect(0, "freed", w.freeLine("--yes")...)
+		w.expectStatus(http.StatusOK, "GET /files/a", "GET /files/b")
+		if left := w.find("files"); len(left) > 0 {
+			t.Errorf("not freed: %s", left)
+		}
+	})
+}
