@@ -112,9 +112,10 @@ func newBed(t *testing.T) *bed {
 	return b
 }
 
-// startBed returns a healthy cluster with a bucket. Its links have no delay yet.
-func startBed(t *testing.T, deploy deployment, binary string) *bed {
-	b := newBed(t)
+// startCluster makes a healthy cluster with a bucket. Set the delays before, because a gateway measures them only once a
+// minute.
+func (b *bed) startCluster(deploy deployment, binary string) {
+	t := b.t
 	for _, name := range siteNames {
 		b.sites = append(b.sites, &site{name: name, host: b.addMachine(name, name)})
 	}
@@ -131,7 +132,6 @@ func startBed(t *testing.T, deploy deployment, binary string) *bed {
 			return err == nil && answer.Status == http.StatusOK
 		})
 	}
-	return b
 }
 
 func (b *bed) addMachine(name, site string) *machines.Machine {

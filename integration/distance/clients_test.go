@@ -30,6 +30,8 @@ const (
 	// A reader soon tries again, because only a new request can return something stale. A writer waits longer, because
 	// each write with an unknown outcome doubles the search.
 	readTimeout, writeTimeout = 3 * time.Second, 10 * time.Second
+	// maxUnknownWrites bounds those writes below one prefix, however long the cluster is down.
+	maxUnknownWrites = 6
 	// blockContent is too large to be stored in the metadata.
 	blockContent = 2 * protocol.MaxInlineSizeLevel2
 )
@@ -38,7 +40,8 @@ const (
 type workload struct {
 	recorder *history.Recorder
 	// prefix numbers the prefix in use. Each fault gets its own, which keeps the searches short.
-	prefix atomic.Int64
+	prefix        atomic.Int64
+	unknownWrites atomic.Int64
 	// puts has each put by the ETag of its content, which no other put has.
 	puts sync.Map
 	// surprise reports a response that no fault explains.
@@ -199,6 +202,13 @@ func (w *workload) identify(etag string) history.Seen {
 	return history.Seen{Tag: "the ETag " + etag}
 }
 
+// boundSearch moves on to a new prefix after too many writes with an unknown outcome.
+func (w *workload) boundSearch(o *history.Operation) {
+	if o.Outcome == history.Unknown && w.unknownWrites.Add(1)%maxUnknownWrites == 0 {
+		w.prefix.Add(1)
+	}
+}
+
 // send begins an operation, and sets its outcome. An error of 4xx promises that nothing has changed, and one of 5xx nothing.
 func (c *client) send(ctx context.Context, o *history.Operation, q s3test.Request) *s3test.Answer {
 	o.Client, o.Level = c.id, history.Linearizable
@@ -209,6 +219,7 @@ func (c *client) send(ctx context.Context, o *history.Operation, q s3test.Reques
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	*o = c.recorder.Begin(*o)
+	defer c.boundSearch(o)
 	answer, err := c.s3.Do(ctx, q)
 	if err != nil {
 		o.Outcome, o.Error = unanswered, err.Error()

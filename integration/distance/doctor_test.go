@@ -49,7 +49,8 @@ func (b *bed) listMetaservers() (all []*server.Machine) {
 
 func TestDoctorTakesDistanceForNoFault(t *testing.T) {
 	inEachDeployment(t, func(t *testing.T, deploy deployment) {
-		b := startBed(t, deploy, ashlar)
+		b := newBed(t)
+		b.startCluster(deploy, ashlar)
 		traveler := server.NewMachine(t, ashlar, b.addMachine("laptop", "abroad"))
 		token := strings.TrimSpace(b.operator.Run("token", "create", "--role", "admin"))
 		traveler.Run("login", b.sites[0].host.Address+":7430", "--token", token)

@@ -76,19 +76,21 @@ type trial struct {
 	chance *rand.Rand
 }
 
-func startTrial(b *bed) *trial {
+func startTrial(t *testing.T, deploy deployment, binary string) *trial {
+	b := newBed(t)
 	r := &trial{bed: b, chance: rand.New(rand.NewPCG(b.seed, ^uint64(0)))}
-	b.wan.SetLoss(lostPackets)
 	r.drawDelays()
+	b.startCluster(deploy, binary)
+	b.wan.SetLoss(lostPackets)
 	r.workload = b.startWorkload()
-	b.t.Cleanup(r.judge) // also after a wait that has failed
+	t.Cleanup(r.judge) // also after a wait that has failed
 	return r
 }
 
 func (r *trial) drawDelays() {
-	for _, from := range r.sites {
-		for _, to := range r.listOthers(from) {
-			r.wan.SetDelay(from.name, to.name, leastDelay+time.Duration(r.chance.Int64N(int64(mostDelay-leastDelay))))
+	for _, from := range siteNames {
+		for _, to := range siteNames {
+			r.wan.SetDelay(from, to, leastDelay+time.Duration(r.chance.Int64N(int64(mostDelay-leastDelay))))
 		}
 	}
 }
@@ -190,7 +192,7 @@ func makeListingStale(t *testing.T, ops []history.Operation) []history.Operation
 
 func TestRequestsAreLinearizable(t *testing.T) {
 	inEachDeployment(t, func(t *testing.T, deploy deployment) {
-		r := startTrial(startBed(t, deploy, ashlar))
+		r := startTrial(t, deploy, ashlar)
 		for _, i := range r.chance.Perm(len(faults)) {
 			r.suffer(faults[i])
 		}
@@ -199,7 +201,7 @@ func TestRequestsAreLinearizable(t *testing.T) {
 
 func TestRequestsAreLinearizableDuringAnUpgrade(t *testing.T) {
 	inEachDeployment(t, func(t *testing.T, deploy deployment) {
-		r := startTrial(startBed(t, deploy, cluster.BuildReleased(t, t.Context(), cluster.EighthRelease)))
+		r := startTrial(t, deploy, cluster.BuildReleased(t, t.Context(), cluster.EighthRelease))
 		var releasedLevel int
 		r.awaitStatus("a status", func(s status) bool {
 			releasedLevel = s.FeatureLevel

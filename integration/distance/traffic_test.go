@@ -41,8 +41,9 @@ func (b *bed) holdTraffic(when string, most float64, eachStep func()) {
 
 func TestTraffic(t *testing.T) {
 	inEachDeployment(t, func(t *testing.T, deploy deployment) {
-		b := startBed(t, deploy, ashlar)
+		b := newBed(t)
 		b.setRoundTrip(120 * time.Millisecond)
+		b.startCluster(deploy, ashlar)
 		writer := b.listOthers(b.findLeader())[0].s3
 		b.holdTraffic("at rest", 1.3, func() {})
 		b.holdTraffic("with a small write every five seconds", 1.6, func() {

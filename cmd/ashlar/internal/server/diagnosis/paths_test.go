@@ -20,7 +20,9 @@ func findBlamed(found []*pb.Finding) string {
 }
 
 func TestOnlyWhatWasTestedIsBlamed(t *testing.T) {
-	unserved := func(f *Facts) { f.Status, f.IsCurrent, f.Links = nil, false, []Link{{Machine: "h1", Address: "h1:7400"}} }
+	unserved := func(f *Facts) {
+		f.Status, f.IsCurrent, f.Links = nil, false, []Link{{Machine: "h1", Address: "h1:7400"}}
+	}
 	for state, want := range map[pathcheck.State]string{
 		pathcheck.Untested: "", pathcheck.Refused: "", pathcheck.Mute: "", pathcheck.Works: "",
 		pathcheck.Unanswered: "firewall", pathcheck.LosesLargePackets: "MTU",
