@@ -37,6 +37,7 @@ func (m *Mover) Copy(ctx context.Context) {
 		return
 	}
 	go r.postponed.deleteWhenUnread(ctx, r.move, r.log)
+	lifetime := ctx
 	ctx, stop := context.WithCancel(moving.Context(ctx))
 	defer stop()
 	go m.observe(ctx, r.move.Store(), r.record.Seen, r.log)
@@ -51,6 +52,9 @@ func (m *Mover) Copy(ctx context.Context) {
 		if err == nil || r.hasEnded(ctx) {
 			r.log.Info("the move from MinIO has ended", "problems", r.record.Problems)
 			r.remind()
+			if r.record.FreesOnTheWay {
+				go m.repayLoan(lifetime)
+			}
 			r.show(movestatus.Ended)
 			return
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
 	"github.com/ashlar/ashlar/protocol"
@@ -34,9 +33,7 @@ func (m *Mover) Obey(ctx context.Context, o movestatus.Order) (movestatus.Status
 		}
 	}
 	if o.BorrowsReserve {
-		m.shown.mu.Lock()
-		m.shown.lentUntil = time.Now().Add(loanLasts)
-		m.shown.mu.Unlock()
+		m.shown.renewLoan()
 	}
 	status := m.shown.read()
 	status.Downloads = m.Move().ListRead()

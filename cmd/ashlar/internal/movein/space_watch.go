@@ -18,6 +18,8 @@ const (
 	scarceShare, scarceTime = 10, 14 * 24 * time.Hour
 	// growthWindow is the least time over which a forecast can be trusted, because much work comes once a day.
 	growthWindow = 24 * time.Hour
+	// A move that has freed leaves the reserve lent until repaidPercent of the volume is free beyond it, but at most for longestLoan.
+	repaidPercent, longestLoan = 3, 24 * time.Hour
 	// longestForecast keeps a slow growth from overflowing a duration.
 	longestForecast = 10 * 365 * 24 * time.Hour
 )
@@ -72,6 +74,24 @@ func (m *Mover) watchSpace(ctx context.Context, log *slog.Logger) {
 			log.Warn("the disks are running full, and MinIO's files are still on them; `ashlar doctor` says how to free them", "space", space.Text())
 		}
 		wasScarce = isScarce
+	}
+}
+
+// repayLoan is for the end of a move that has freed on the way. Clients may have filled the lent reserve with garbage, and collecting
+// that needs backups of the metadata, which need space.
+func (m *Mover) repayLoan(ctx context.Context) {
+	for end := time.Now().Add(longestLoan); time.Now().Before(end); {
+		owes := false
+		for _, s := range measureVolume(m.cfg.Source.Folders, reserveOf, noCredit) {
+			owes = owes || s.free < s.total/100*repaidPercent
+		}
+		if !owes {
+			return
+		}
+		m.shown.renewLoan()
+		if !sleep.For(ctx, observeEvery) {
+			return
+		}
 	}
 }
 

@@ -17,7 +17,7 @@ const (
 	// observeEvery is the interval between two samples of the speed, and between two looks for a running MinIO.
 	observeEvery = 2 * time.Second
 	logEvery     = time.Minute
-	// loanLasts is how long `ashlar minio free` may use the reserve after it has asked.
+	// loanLasts is how long the reserve stays lent after renewLoan.
 	loanLasts = 2 * time.Minute
 )
 
@@ -34,7 +34,7 @@ type display struct {
 	progress *progress
 	// offer is nil unless freeing on the way can be chosen.
 	offer *movestatus.Step
-	// lentUntil is when `ashlar minio free` has to ask for the reserve again.
+	// lentUntil is when a loan of the reserve ends that no running move needs.
 	lentUntil time.Time
 }
 
@@ -42,6 +42,12 @@ func (d *display) follow(p *progress) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.progress = p
+}
+
+func (d *display) renewLoan() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.lentUntil = time.Now().Add(loanLasts)
 }
 
 func (d *display) read() movestatus.Status {
