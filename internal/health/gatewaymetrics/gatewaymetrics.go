@@ -12,6 +12,7 @@ import (
 	"io"
 	"regexp"
 	"slices"
+	"unicode/utf8"
 
 	dto "github.com/prometheus/client_model/go"
 	"google.golang.org/protobuf/encoding/protodelim"
@@ -71,9 +72,11 @@ func Decode(encoded []byte, id string) (families []*dto.MetricFamily, err error)
 		if err != nil {
 			return nil, err
 		}
-		if !validName.MatchString(f.GetName()) || !slices.Contains(validTypes, f.GetType()) || slices.ContainsFunc(f.Metric, hasInvalidLabel) {
+		isKnown := validName.MatchString(f.GetName()) && slices.Contains(validTypes, f.GetType())
+		if !isKnown || !utf8.ValidString(f.GetHelp()) || slices.ContainsFunc(f.Metric, hasInvalidLabel) {
 			continue
 		}
+		f.Unit = nil
 		for _, m := range f.Metric {
 			m.Label = append(m.Label, &dto.LabelPair{Name: new("gateway"), Value: &id})
 			m.TimestampMs = nil
@@ -82,6 +85,7 @@ func Decode(encoded []byte, id string) (families []*dto.MetricFamily, err error)
 	}
 }
 
+// hasInvalidLabel also refuses le, which the buckets of a histogram would have twice. Prometheus drops such a page.
 func hasInvalidLabel(m *dto.Metric) bool {
-	return slices.ContainsFunc(m.Label, func(l *dto.LabelPair) bool { return !validLabel.MatchString(l.GetName()) })
+	return slices.ContainsFunc(m.Label, func(l *dto.LabelPair) bool { return !validLabel.MatchString(l.GetName()) || l.GetName() == "le" })
 }

@@ -10,6 +10,10 @@ import (
 	"github.com/ashlar/ashlar/internal/health/gatewaymetrics"
 )
 
+// maxGatewaySeries bounds the series of all gateways together, and so the leader's memory for a scrape. A gateway that would
+// exceed it is left out.
+const maxGatewaySeries = 100_000
+
 // Others gathers the metrics that a metaserver serves for others.
 type Others struct {
 	// Process has those of the process that the metaserver runs in. It may be nil.
@@ -24,10 +28,13 @@ func (o Others) Gather() ([]*dto.MetricFamily, error) {
 	if o.Process != nil {
 		all, _ = o.Process.Gather()
 	}
-	encoded := o.Gateways()
+	encoded, series := o.Gateways(), 0
 	for _, id := range slices.Sorted(maps.Keys(encoded)) {
 		families, _ := gatewaymetrics.Decode(encoded[id], id)
-		all = append(all, families...)
+		if more := countSeries(families); series+more <= maxGatewaySeries {
+			series += more
+			all = append(all, families...)
+		}
 	}
 	// Another release may describe a metric in other words, which the merge would refuse.
 	help := map[string]*string{}
@@ -39,4 +46,14 @@ func (o Others) Gather() ([]*dto.MetricFamily, error) {
 	}
 	merged, _ := prometheus.Gatherers{prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) { return all, nil })}.Gather()
 	return merged, nil
+}
+
+func countSeries(families []*dto.MetricFamily) (n int) {
+	for _, f := range families {
+		n++ // Even an empty family takes memory.
+		for _, m := range f.Metric {
+			n += 1 + len(m.GetHistogram().GetBucket())
+		}
+	}
+	return n
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
 
 	"github.com/ashlar/ashlar/internal/health/gatewaymetrics"
 	"github.com/ashlar/ashlar/protocol"
@@ -29,6 +30,10 @@ func TestNoGatewaySpoilsTheMetricsOfOthers(t *testing.T) {
 	byID["new"], _ = encodeGauges(t, "New words.", nil, "ashlar_s3_connections")
 	byID["old"], _ = encodeGauges(t, "Old words.", nil, "ashlar_s3_connections", "ashlar_meta_raft_has_leader")
 	byID["poser"], _ = encodeGauges(t, "New words.", prometheus.Labels{"gateway": "new"}, "ashlar_s3_connections")
+	byID["with le"], _ = encodeGauges(t, "New words.", prometheus.Labels{"le": "1"}, "ashlar_s3_connections")
+	byID["without UTF-8"], _ = encodeGauges(t, "\xff", nil, "ashlar_s3_connections")
+	flood := slices.Repeat([]*dto.Metric{{Gauge: &dto.Gauge{}}}, maxGatewaySeries)
+	byID["flood"], _ = gatewaymetrics.Encode([]*dto.MetricFamily{{Name: new("ashlar_s3_flood"), Type: dto.MetricType_GAUGE.Enum(), Metric: flood}})
 	families, err := Others{Gateways: func() map[string][]byte { return byID }}.Gather()
 	var got []string
 	for _, f := range families {
