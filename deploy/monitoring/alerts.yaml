@@ -4,7 +4,7 @@
 groups:
   - name: ashlar
     rules:
-      # After a restart, Prometheus discovers no servers of a dead cluster. So three rules look back.
+      # After a restart, Prometheus discovers no servers of a dead cluster. So two rules look back.
       - alert: AshlarAllMetaserversDown
         expr: |-
           group by (job) (last_over_time(up{ashlar_role="metaserver"}[3d]))
@@ -35,19 +35,28 @@ groups:
         annotations:
           summary: The metadata was rolled back, and the cluster does not serve it.
           runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/restore.md#after-a-restore-from-vm-snapshots
+      - record: instance:ashlar_up:last
+        expr: |-
+          label_replace(
+            up{ashlar_role!=""} or last_over_time(up{ashlar_role!=""}[3d]) unless on (job) up{ashlar_role!=""},
+            "ashlar_host", "$1", "instance", "(.+):[0-9]+"
+          )
+      # The next alert reports a dead machine, and a disk that has taken a metaserver with it.
       - alert: AshlarMetaserverDown
         expr: |-
-          up{ashlar_role="metaserver"} == 0
-          or last_over_time(up{ashlar_role="metaserver"}[3d]) == 0 unless on (job) up{ashlar_role!=""}
+          instance:ashlar_up:last{ashlar_role="metaserver"} == 0
+          unless on (job, ashlar_host) max by (job, ashlar_host) (instance:ashlar_up:last{ashlar_role="blockserver"}) == 0
+          unless on (job) (
+            ashlar_meta_findings{code="metaserver-silent",cause="blockserver-silent"}
+            unless on (job) ashlar_meta_findings{code="metaserver-silent",cause!="blockserver-silent"}
+          )
         for: 5m
         labels: {severity: warning, code: metaserver-silent}
         annotations:
           summary: Metaserver {{ $labels.instance }} does not respond.
           runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/machine.md#replace-a-metaserver
       - alert: AshlarBlockserverDown
-        expr: |-
-          up{ashlar_role="blockserver"} == 0
-          or last_over_time(up{ashlar_role="blockserver"}[3d]) == 0 unless on (job) up{ashlar_role!=""}
+        expr: instance:ashlar_up:last{ashlar_role="blockserver"} == 0
         for: 5m
         labels: {severity: warning, code: blockserver-silent}
         annotations:
@@ -185,11 +194,11 @@ groups:
           summary: A restore would not bring back the certificates and access keys.
           runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/restore.md#keep-the-recovery-key
       - alert: AshlarWorkPaused
-        expr: max by (job, code) (ashlar_meta_findings{code=~"paused|scrub-paused"}) > 0
+        expr: max by (job, code) (ashlar_meta_findings{code=~"paused|scrub-paused"} or ashlar_machine_findings{scope="paused"}) > 0
         for: 1d
         labels: {severity: warning}
         annotations:
-          summary: Garbage collection, repair, the scrub or lifecycle rules have been paused for a day, as after a restore.
+          summary: Garbage collection, repair, the scrub, lifecycle rules or the move from MinIO have been paused for a day. `ashlar doctor` says how to resume them.
           runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/restore.md#check-then-resume-garbage-collection
       - alert: AshlarCertificateExpires
         expr: |-
@@ -272,6 +281,7 @@ groups:
             )
           )
           unless on (job, severity, code) ALERTS{alertname!="AshlarFinding"}
+          unless on (job, code) label_replace(group by (job) (ALERTS{alertname="AshlarDiskFull"}), "code", "work-waits-for-space", "", "")
           unless on (job, severity, code) label_replace(
             max by (job, severity, cause) (
               ashlar_meta_findings{cause!=""}

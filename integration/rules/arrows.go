@@ -82,7 +82,7 @@ var rooms = []room{
 	{
 		program + "server/monitor",
 		withSDK("blockserver/durable", "metaserver", "metaserver/replica",
-			program+"server/aside", program+"server/control", program+"server/diagnosis", program+"server/disks", program+"server/ports", program+"server/repair"),
+			program+"movestatus", program+"server/aside", program+"server/control", program+"server/diagnosis", program+"server/disks", program+"server/ports", program+"server/repair"),
 	},
 	{
 		program + "server/repair",

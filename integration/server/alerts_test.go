@@ -69,6 +69,8 @@ func down(address string) []change {
 
 // listDays returns the days of docs/recover, and the other causes of alerts. a, b and c are the machines.
 func listDays(a, b, c string) []day {
+	oneOfTwoDisks := append(down(c), change{`up{ashlar_role="blockserver",instance="` + c + `7421",job="ashlar"}`, "1xN"},
+		finding("blockserver-silent"), symptom("metaserver-silent", "blockserver-silent"))
 	return []day{
 		{name: "a good day", lasts: longDay},
 		{name: "a machine restarts", lasts: 4 * time.Minute, changes: append(down(c), change{"at_risk", "7xN"}, finding("blocks-at-risk"), finding("blockserver-silent"))},
@@ -88,10 +90,10 @@ func listDays(a, b, c string) []day {
 		{"disk.md: a metaserver's disk is full", minutes, []change{{"meta_disk_free.*" + a, "1e8xN"}, {"disk_short.*" + a, "1xN"}}, "MetadataDiskLow"},
 		{"disk.md: a metaserver has no inodes", minutes, []change{{"disk_short.*" + a, "1xN"}}, "MetadataDiskLow"},
 		{"disk.md: no quorum has space", minutes, []change{{"meta_disk_free", "1e8xN"}, {"disk_short", "1xN"}, finding("metadata-full")}, "MetadataDiskFull"},
-		{"machine.md: a machine has failed", hours, append([]change{{"at_risk", "7xN"}, finding("blocks-at-risk"), finding("blockserver-silent")}, down(c)...), "BlockserverDown MetaserverDown RedundancyLow"},
+		{"machine.md: a machine has failed", hours, append([]change{{"at_risk", "7xN"}, finding("blocks-at-risk"), finding("blockserver-silent")}, down(c)...), "BlockserverDown RedundancyLow"},
 		{"machine.md: a metaserver is lost", minutes, down(c + "7430"), "MetaserverDown"},
 		{"machine.md: the leader has an old address", minutes, []change{finding("blockserver-silent")}, "ServerUnreachable"},
-		{"quorum.md: two machines are lost", minutes, slices.Concat([]change{{"has_leader", "0xN"}}, down(b), down(c)), "BlockserverDown MetaserverDown QuorumLost"},
+		{"quorum.md: two machines are lost", minutes, slices.Concat([]change{{"has_leader", "0xN"}}, down(b), down(c)), "BlockserverDown QuorumLost"},
 		{"restore.md: all metaservers are lost", minutes, down(".*:7430"), "AllMetaserversDown MetaserverDown"},
 		{"restore.md: no backup", minutes, []change{finding("backup-old")}, "BackupLate"},
 		{"restore.md: no recovery key", longDay, []change{finding("no-recovery-key")}, "NoRecoveryKey"},
@@ -103,10 +105,13 @@ func listDays(a, b, c string) []day {
 		{"a gateway's clock is wrong", minutes, []change{ofMachine("clock-wrong", "server")}, "Finding"},
 		{"a machine explains a lost disk", minutes, append(down(c+"7420"), finding("blockserver-silent"), ofMachine("disk-missing", "server")), "BlockserverDown"},
 		{"the leader sums up a dead machine", minutes, append(down(c), finding("machine-silent"), symptom("blockserver-silent", "machine-silent"),
-			symptom("metaserver-silent", "machine-silent"), symptom("no-spare-metaserver", "machine-silent")), "BlockserverDown MetaserverDown"},
+			symptom("metaserver-silent", "machine-silent"), symptom("no-spare-metaserver", "machine-silent")), "BlockserverDown"},
 		{"a link hinders the repair", minutes, []change{{"at_risk", "7xN"}, finding("blockserver-unreachable"), symptom("blocks-at-risk", "blockserver-unreachable")}, "Finding"},
 		{"a gateway cannot store", minutes, []change{finding("gateway-cut-off"), {`ashlar_s3_requests_total{code="ServiceUnavailable",job="ashlar"}`, "0+600xN"}}, "Finding"},
-		{"a node is full", minutes, []change{{"disk_full.*" + a, "1xN"}, finding("blockserver-full")}, "DiskFull"},
+		{"a node is full", minutes, []change{{"disk_full.*" + a, "1xN"}, finding("blockserver-full"), finding("work-waits-for-space")}, "DiskFull"},
+		{"a move is paused", longDay, []change{{`ashlar_machine_findings{code="move-running",scope="paused",severity="note",job="ashlar"}`, "1xN"}}, "WorkPaused"},
+		{"the metaserver's disk is one of two", minutes, oneOfTwoDisks, "BlockserverDown"},
+		{"another metaserver is down too", minutes, slices.Concat(oneOfTwoDisks, down(b+"7430"), []change{finding("metaserver-silent")}), "BlockserverDown MetaserverDown"},
 		{"Prometheus restarts beside a dead cluster", hours, []change{{"^ashlar_", gone}, {"^up", "1 _xN"}}, "AllMetaserversDown"},
 
 		{"no targets", minutes, []change{{".", gone}}, "NotScraped"},
@@ -260,6 +265,8 @@ func TestAlertsLeadToHelp(t *testing.T) {
 	}
 	// No alert says that a whole cluster is lost. The page on restores leads on to that on exports.
 	linked["../../docs/recover/export.md"] = strings.Contains(readFile(t, "../../docs/recover/restore.md"), "](export.md")
+	// The finding move-blocked links to the page on the move.
+	linked["../../docs/recover/minio.md"] = strings.Contains(readFile(t, "../../docs/start/from-minio.md"), "](../recover/minio.md")
 	linked["../../docs/recover/attack.md"] = true // To the cluster, an attack with a valid key is no fault.
 	pages, _ := filepath.Glob("../../docs/recover/*.md")
 	for _, page := range pages {

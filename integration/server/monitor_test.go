@@ -96,8 +96,7 @@ func TestPrometheus(t *testing.T) {
 
 	// The alerts wait for minutes before they fire. Until then they are pending.
 	all[2].Kill()
-	p.Await(`ALERTS{alertname="AshlarMetaserverDown",instance="` + all[2].Address + `:7430"}`)
-	p.Await(`ALERTS{alertname="AshlarBlockserverDown",ashlar_zone="host3"}`)
+	p.Await(`ALERTS{alertname="AshlarBlockserverDown",ashlar_zone="host3"} unless on () ALERTS{alertname="AshlarMetaserverDown"}`)
 	p.Await(`ALERTS{alertname="AshlarRedundancyLow"}`)
 	all[1].Kill()
 	p.Await(`ALERTS{alertname="AshlarQuorumLost"}`)

@@ -32,7 +32,7 @@ type partialFault struct {
 func (s *site) listPartialFaults() []partialFault {
 	return []partialFault{
 		{
-			name: "the leader cannot be called", witness: s.hosts[0], finding: "link-blocked", alert: "AshlarMetaserverDown", keepsCopies: true,
+			name: "the leader cannot be called", witness: s.hosts[0], finding: "link-blocked", alert: "AshlarBlockserverDown", keepsCopies: true,
 			strike: func(*machines.Drive) error { return s.network.Drop(s.faulty.port, callsIn) },
 			end:    func(*machines.Drive) error { return s.network.Heal() },
 		},

@@ -106,7 +106,7 @@ func TestSoak(t *testing.T) {
 		s.runLoadFor(share(outagePercent))
 		s.replaceDisk(s.hosts[1])
 	})
-	s.runAt(21, period{Name: "the leader's machine is down", isOutage: true, alerts: []string{"AshlarBlockserverDown", "AshlarMetaserverDown"}}, func() {
+	s.runAt(21, period{Name: "the leader's machine is down", isOutage: true, alerts: []string{"AshlarBlockserverDown"}}, func() {
 		s.makeLeader(s.hosts[2])
 		s.checker.SuspectCopies()
 		s.hosts[2].Kill()

@@ -7,7 +7,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -66,7 +68,11 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	counts := map[[4]string]float64{}
 	for scope, found := range map[string][]*pb.Finding{"server": last.causes, "other": last.machine.JudgeOthers()} {
 		for _, f := range found {
-			counts[[4]string{machine, strings.ToLower(f.GetSeverity().String()), f.GetCode(), scope}]++
+			labels := [4]string{machine, strings.ToLower(f.GetSeverity().String()), f.GetCode(), scope}
+			if advice.MoveRunning.Is(f) && last.machine.Move.State == movestatus.Paused {
+				labels[3] = "paused"
+			}
+			counts[labels]++
 		}
 	}
 	for labels, n := range counts {
