@@ -205,14 +205,12 @@ func (a *Client) FindUnknownOwners(ctx context.Context, owners []string) ([]stri
 // RevokeKey revokes an access key permanently. It fails with [protocol.NotFound] if there is no such key. After it
 // succeeds, no further change made with that key takes effect.
 func (a *Client) RevokeKey(ctx context.Context, id string) error {
-	// The key of a gateway that is gone cannot be read, but it can be revoked, so that it does not return.
-	_, missing := a.Key(ctx, id)
-	if missing != nil && protocol.KindOf(missing) != protocol.NotFound {
-		return missing
+	if _, err := a.Key(ctx, id); err != nil {
+		return err
 	}
 	_, err := call[pb.KeyRevokeAnswer](ctx, a, protocol.PathKeyRevoke, &pb.KeyRevokeRequest{Id: id})
-	if protocol.KindOf(err) == protocol.NotFound { // If it was there, an earlier try or somebody else has revoked it.
-		return missing
+	if protocol.KindOf(err) == protocol.NotFound { // an earlier try, or somebody else, has revoked it
+		return nil
 	}
 	return err
 }

@@ -194,7 +194,7 @@ func TestGatewaysThatAreGoneLeaveNoKey(t *testing.T) {
 	wait.Within(t, j.ctx, "two keys", func() bool { return len(j.gatewayKeys()) == 2 })
 	j.must("ashlar key list | grep 'gateway " + j.hosts["off"].Address + " '")
 
-	j.must("ashlar audit --kind key-changed | grep " + revoked + " && ashlar key revoke " + revoked)
+	j.must("ashlar key list 2>&1 | grep 'is gone.*ashlar key revoke " + revoked + "' && ashlar key revoke " + revoked)
 	j.expire("expired")
 	for name, says := range map[string]string{"revoked": "was revoked", "expired": "has ended"} {
 		line := strings.NewReplacer("DIR", name, "HOST", j.hosts[name].Address).Replace(j.line)

@@ -26,7 +26,7 @@ func (a *API) FindKey(ctx context.Context, shown rpc.KeyShown) (key any, roles t
 	case shown.Certificate.Role != trust.Client:
 		return nil, 0, nil
 	case access.LooksLikeID(shown.Certificate.ID): // a mistake in the id must not give the whole role
-		holder, err = a.keys.CheckNamed(ctx, shown.Certificate.ID)
+		holder, err = a.checkNamedKey(ctx, shown.Certificate.ID)
 	default:
 		err = a.admitWithoutKey(ctx)
 		if err == nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -28,6 +29,24 @@ func (a *API) CreateGatewayKey(ctx context.Context, id, name string) error {
 		return nil
 	}
 	return a.keys.CreateOfGateway(ctx, id, name)
+}
+
+// checkNamedKey finds the key that a certificate names. A gateway whose key was removed gets it back here, with its first
+// request, because its clients would not retry a refusal.
+func (a *API) checkNamedKey(ctx context.Context, id string) (*keys.Holder, error) {
+	holder, err := a.keys.CheckNamed(ctx, id)
+	if protocol.KindOf(err) != protocol.Unauthorized {
+		return holder, err
+	}
+	gone, err := a.keys.FindGone(ctx, id)
+	if gone != nil {
+		err = a.CreateGatewayKey(ctx, id, gone.GetName())
+	}
+	// Another request may have made the key meanwhile, or an operator may have revoked it.
+	if err != nil && protocol.KindOf(err) != protocol.PreconditionFailed {
+		return nil, err
+	}
+	return a.keys.CheckNamed(ctx, id)
 }
 
 // hasGatewayKey reports whether the key exists. It refuses an id that was revoked, or whose key has other rights.

@@ -88,7 +88,7 @@ func (a *API) removeKeysOfGoneGateways(ctx context.Context, now time.Time) error
 	for id := a.gatewayKeys.takeUnused(now); id != ""; id = a.gatewayKeys.takeUnused(now) {
 		err := a.keys.RemoveOfGateway(ctx, id)
 		if err == nil {
-			a.cfg.Logger.Info("the key of a gateway that is gone was removed; the gateway gets it back if it returns before its certificate expires", "key", id)
+			a.cfg.Logger.Info("the key of a gateway that is gone was removed; the gateway gets it back if it returns within 30 days", "key", id)
 		} else if protocol.KindOf(err) != protocol.NotFound {
 			a.gatewayKeys.track(now, id)
 			return err

@@ -1,6 +1,9 @@
 package state
 
 import (
+	"encoding/binary"
+	"time"
+
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -10,8 +13,25 @@ import (
 // gets a tombstone of its own kind, which lets the gateway have it back. A revocation replaces that with a permanent one.
 // A key that an operator has changed or rotated no longer counts as a gateway's, because it would return in its first form.
 
-// tombstoneOfGateway is the value of that tombstone.
-const tombstoneOfGateway = "g"
+const (
+	// tombstoneOfGateway begins the value of that tombstone. GoneKey.EndsUnixMs follows in eight bytes, big-endian, and then
+	// the name.
+	tombstoneOfGateway = 'g'
+	goneKeyHeaderSize  = 1 + 8
+	// goneKeyLifetime is how long a gateway can get its key back.
+	goneKeyLifetime = 30 * 24 * time.Hour
+)
+
+// GoneKey is what remains of the key of a gateway that is gone, unless somebody has revoked it since.
+type GoneKey struct {
+	Name string
+	// EndsUnixMs is when the gateway can no longer get it back.
+	EndsUnixMs int64
+}
+
+func isTombstoneOfGateway(value []byte) bool {
+	return len(value) >= goneKeyHeaderSize && value[0] == tombstoneOfGateway
+}
 
 // ListGatewayKeys returns the ids of the keys that were made for gateways. It reads all keys.
 func ListGatewayKeys(r Reader) (ids []string, err error) {
@@ -22,15 +42,18 @@ func ListGatewayKeys(r Reader) (ids []string, err error) {
 	return ids, err
 }
 
-// MayKeyReturn reports whether this is the key of a gateway that was gone, and nobody has revoked it since.
-func MayKeyReturn(r Reader, id string) (bool, error) {
+// FindGoneKey returns nil for any other id.
+func FindGoneKey(r Reader, id string) (*GoneKey, error) {
 	value, _, err := r.Get(keyRevokedKey(id))
-	return string(value) == tombstoneOfGateway, err
+	if !isTombstoneOfGateway(value) {
+		return nil, err
+	}
+	return &GoneKey{Name: string(value[goneKeyHeaderSize:]), EndsUnixMs: int64(binary.BigEndian.Uint64(value[1:]))}, err
 }
 
 // CheckGatewayKeyNotRevoked is CheckNotRevoked for a gateway, which may get its key back.
 func CheckGatewayKeyNotRevoked(r Reader, id string) error {
-	if mayReturn, err := MayKeyReturn(r, id); mayReturn || err != nil {
+	if gone, err := FindGoneKey(r, id); gone != nil || err != nil {
 		return err
 	}
 	return CheckNotRevoked(r, id)
@@ -42,7 +65,8 @@ func (a *applier) removeKeyOfGateway(id string) *record.Result {
 		return a.refuse(protocol.NotFound, "there is no key %s of a gateway", id)
 	}
 	a.delete(keyClientKey(id))
-	a.put(keyRevokedKey(id), []byte(tombstoneOfGateway))
+	header := binary.BigEndian.AppendUint64([]byte{tombstoneOfGateway}, uint64(a.nowUnixMs+goneKeyLifetime.Milliseconds()))
+	a.put(keyRevokedKey(id), append(header, row.Name...))
 	a.cluster.Keys--
 	a.cluster.KeyEnded = VersionToPB(a.takeVersion())
 	a.auditKeyOf(pb.AuditKind_AUDIT_KIND_KEY_CHANGED, id, row, "removed until its gateway returns")
@@ -51,7 +75,7 @@ func (a *applier) removeKeyOfGateway(id string) *record.Result {
 
 // revokeMissingKey keeps a gateway that is gone from getting its key back. It refuses any other id.
 func (a *applier) revokeMissingKey(id string) *record.Result {
-	if mayReturn, _ := MayKeyReturn(a, id); !mayReturn { // a.err records any error
+	if gone, _ := FindGoneKey(a, id); gone == nil { // a.err records any error
 		return a.refuseMissingKey(id)
 	}
 	a.putTombstone(id, false)

@@ -101,7 +101,7 @@ func isValidTombstone(c *record.Cluster, value []byte) bool {
 	if len(value) == tombstoneSize {
 		return binary.BigEndian.Uint64(value) <= c.LastTombstone
 	}
-	return len(value) == 0 || string(value) == tombstoneOfGateway
+	return len(value) == 0 || isTombstoneOfGateway(value)
 }
 
 // CheckNeverRevoked is CheckNotRevoked for importing an access key. The key may be one that Ashlar generated, and that

@@ -88,28 +88,6 @@ func (v *Verbs) Create(ctx context.Context, q *pb.KeyCreateRequest) (*pb.KeyCrea
 	return v.create(ctx, q, &record.PutKey{Owner: storedOwner(q.GetOwner()), UserId: user.GetId()})
 }
 
-// CreateOfGateway adds the key of a gateway that joins or returns. It has only the grant gateway.
-func (v *Verbs) CreateOfGateway(ctx context.Context, id, name string) error {
-	q := &pb.KeyCreateRequest{Id: id, Name: name, Grants: []*pb.Grant{{Verbs: uint32(access.Gateway)}}}
-	_, err := v.create(ctx, q, &record.PutKey{OfGateway: true})
-	return err
-}
-
-// RemoveOfGateway removes such a key until its gateway returns. It fails with NotFound for any other key, and for one
-// from before feature level 9.
-func (v *Verbs) RemoveOfGateway(ctx context.Context, id string) error {
-	// Below level 9, the command would revoke the key.
-	err := v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, _ *record.Cluster, _ state.KeyTimes) error {
-		_, err := state.FindKeyIf(r, id, func(k state.ClientKey) bool { return k.OfGateway })
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	_, err = v.cfg.Propose(ctx, &record.Command{Body: &record.Command_RemoveKey{RemoveKey: &record.RemoveKey{Id: id, MayReturn: true}}})
-	return err
-}
-
 // create adds the access key that q describes. put already holds the key's owner and user.
 func (v *Verbs) create(ctx context.Context, q *pb.KeyCreateRequest, put *record.PutKey) (*pb.KeyCreateAnswer, error) {
 	id := q.GetId()
@@ -218,6 +196,13 @@ func (v *Verbs) list(ctx context.Context, q *pb.KeyListRequest, filter keyFilter
 	ans := &pb.KeyListAnswer{}
 	err := v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, cluster *record.Cluster, now state.KeyTimes) (err error) {
 		ans.Version = state.VersionToPB(state.PresentVersion(cluster))
+		// An operator must be able to look up a key that can return, in order to revoke it.
+		if q.GetId() != "" && filter == (keyFilter{}) {
+			if gone, err := describeGone(r, q.GetId(), now); gone != nil || err != nil {
+				ans.Keys = []*pb.KeyInfo{gone}
+				return err
+			}
+		}
 		found := make([]state.ClientKey, 1)
 		switch {
 		case q.GetId() != "":

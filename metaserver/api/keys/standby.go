@@ -15,7 +15,7 @@ import (
 )
 
 // Export lists access keys or identities for replication to another cluster. If q has an id, it returns only that
-// entry, including the secret of an access key.
+// entry, including the secret of an access key. Among the revoked keys, those that a gateway can get back are inactive.
 func (v *Verbs) Export(ctx context.Context, q *pb.KeyExportRequest) (*pb.KeyExportAnswer, error) {
 	switch {
 	case q.GetIdentities() && q.GetId() != "":
@@ -29,10 +29,14 @@ func (v *Verbs) Export(ctx context.Context, q *pb.KeyExportRequest) (*pb.KeyExpo
 		return &pb.KeyExportAnswer{Keys: list.GetKeys(), More: list.GetMore()}, err
 	}
 	ans := &pb.KeyExportAnswer{}
-	return ans, v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, _ *record.Cluster, _ state.KeyTimes) error {
+	return ans, v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, _ *record.Cluster, now state.KeyTimes) error {
 		ids, more, err := state.ListRevokedKeys(r, q.GetAfter(), protocol.MaxKeyPage)
 		for _, id := range ids {
-			ans.Keys = append(ans.Keys, &pb.KeyInfo{Id: id})
+			gone, err := describeGone(r, id, now)
+			if err != nil {
+				return err
+			}
+			ans.Keys = append(ans.Keys, cmp.Or(gone, &pb.KeyInfo{Id: id}))
 		}
 		ans.More = more
 		return err

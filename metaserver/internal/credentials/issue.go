@@ -62,7 +62,7 @@ func (k *Keeper) Revive(ctx context.Context, shown []*x509.Certificate) ([]byte,
 		return nil, err
 	}
 	isMachine := name.Role == trust.Admin && name.ID != ""
-	isGateway := name.Role == trust.Client && len(listHosts(shown[0])) > 0 // other clients have no hosts
+	isGateway := name.Role == trust.Client && len(shown[0].DNSNames)+len(shown[0].IPAddresses) > 0 // other clients have no hosts
 	if name.Role != trust.Block && !isMachine && !isGateway {
 		return nil, protocol.RefusedRole.Errorf("only a blockserver, its machine, or a gateway that has joined may renew an expired certificate; people and programs get one with `ashlar login`")
 	}
@@ -103,33 +103,22 @@ func (k *Keeper) Revive(ctx context.Context, shown []*x509.Certificate) ([]byte,
 }
 
 // admitGateway returns Unauthorized unless the access key that a gateway's certificate names exists. It brings back a
-// key that was removed while the gateway was gone, as long as the certificate is valid. After that, the key has ended.
+// key that was removed while the gateway was gone, unless the key or the certificate has ended.
 func (k *Keeper) admitGateway(ctx context.Context, r state.Reader, id string, certificate *x509.Certificate) error {
 	_, err := state.FindKey(r, id)
 	if protocol.KindOf(err) != protocol.NotFound {
 		return err
 	}
-	mayReturn, err := state.MayKeyReturn(r, id)
-	switch {
+	gone, err := state.FindGoneKey(r, id)
+	switch now := k.cfg.Now(); {
 	case err != nil:
 		return err
-	case !mayReturn:
+	case gone == nil:
 		return protocol.RefusedKey.Errorf("the gateway's key %s was revoked", id)
-	case k.cfg.Now().After(certificate.NotAfter):
-		return protocol.RefusedExpired.Errorf("the gateway was gone until its certificate expired, so its key %s has ended", id)
+	case now.After(certificate.NotAfter), now.UnixMilli() >= gone.EndsUnixMs:
+		return protocol.RefusedExpired.Errorf("the gateway was gone for too long, so its key %s has ended", id)
 	}
-	hosts := listHosts(certificate)
-	// Every gateway has the name localhost too.
-	name := "gateway " + hosts[max(0, slices.IndexFunc(hosts, func(host string) bool { return host != "localhost" }))]
-	return k.server.CreateGatewayKey(ctx, id, name[:min(len(name), protocol.MaxKeyNameLength)])
-}
-
-func listHosts(certificate *x509.Certificate) []string {
-	hosts := slices.Clone(certificate.DNSNames)
-	for _, ip := range certificate.IPAddresses {
-		hosts = append(hosts, ip.String())
-	}
-	return hosts
+	return k.server.CreateGatewayKey(ctx, id, gone.Name)
 }
 
 // checkKeyOfMember returns Unauthorized unless name is that of a blockserver in the cluster, and certificate is the id of

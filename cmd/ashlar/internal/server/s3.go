@@ -67,10 +67,6 @@ type gatewayMachine struct {
 
 // Gateway is a gateway whose ports and files are open.
 type Gateway struct {
-	// RenewLogin, unless nil, is called when the cluster refuses the gateway. That brings back a key that was removed
-	// while the gateway was cut off.
-	RenewLogin func(context.Context) error
-
 	cfg                 gateway.Config
 	listener            net.Listener
 	isSeparate          bool

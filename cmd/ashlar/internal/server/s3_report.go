@@ -54,11 +54,11 @@ func (g *Gateway) startReporting(ctx context.Context, c *client.Client) (stop fu
 	running, cancel := context.WithCancel(ctx)
 	pause, isAdmitted := reportEvery, true
 	send := func() *pb.GatewaysAnswer {
+		asking, cancel := context.WithTimeout(running, reportTimeout)
+		defer cancel()
+		answer := &pb.GatewaysAnswer{}
 		q.BadLinks = c.BadLinks()
-		answer, err := sendReport(running, c, q)
-		if protocol.KindOf(err) == protocol.Unauthorized && g.renewLogin(running) {
-			answer, err = sendReport(running, c, q)
-		}
+		err := c.Ask(asking, protocol.PathGateways, q, answer)
 		if err != nil {
 			logger.Debug("could not report the gateway's addresses to the leader", "err", err)
 		}
@@ -92,27 +92,6 @@ func (g *Gateway) startReporting(ctx context.Context, c *client.Client) (stop fu
 		}
 	})
 	return func() { cancel(); reporting.Wait() }
-}
-
-func sendReport(ctx context.Context, c *client.Client, q *pb.GatewaysRequest) (*pb.GatewaysAnswer, error) {
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
-	defer cancel()
-	answer := &pb.GatewaysAnswer{}
-	return answer, c.Ask(ctx, protocol.PathGateways, q, answer)
-}
-
-// renewLogin reports whether the cluster has renewed the gateway's certificate.
-func (g *Gateway) renewLogin(ctx context.Context) bool {
-	if g.RenewLogin == nil {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, reportEvery)
-	defer cancel()
-	err := g.RenewLogin(ctx)
-	if err != nil {
-		g.cfg.S3.Logger.Warn("the cluster refuses this gateway", "err", err)
-	}
-	return err == nil
 }
 
 // encodeMetrics returns nil after a failure, so that the rest of the report still arrives.

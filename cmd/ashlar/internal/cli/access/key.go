@@ -22,7 +22,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -254,6 +253,9 @@ func keyListCommand(a *app.App) *cobra.Command {
 						r.ID, text.SafeName(r.Name), dateText(r.UsedUnixMs), keyExpiry(r), keyRightsText(r) + ofOwner(r) + keyState(r),
 					})
 				}
+				if user == "" {
+					defer noteKeysOfGoneGateways(ctx, a, c)
+				}
 				if a.Screen.JSON {
 					return nil
 				}
@@ -264,6 +266,26 @@ func keyListCommand(a *app.App) *cobra.Command {
 	cmd.Flags().StringVar(&user, "user", "", "only the keys of the user with this `name`")
 	cmd.Flags().StringVar(&owner, "owner", "", "`name` of that user's owner (default: your own)")
 	return cmd
+}
+
+// noteKeysOfGoneGateways names the keys that are not listed, but would work again for whoever has their gateway's disk.
+func noteKeysOfGoneGateways(ctx context.Context, a *app.App, c *admin.Client) {
+	q := &pb.KeyExportRequest{Revoked: true}
+	for hasMore := true; hasMore; {
+		page, err := c.ExportKeys(ctx, q)
+		// Tenants may not ask, and old releases do not know the request.
+		if err != nil && !slices.Contains([]protocol.Kind{protocol.Unauthorized, protocol.NotFound, protocol.Unsupported}, protocol.KindOf(err)) {
+			a.Screen.Notef("could not list the keys that gateways can get back: %v", err)
+		}
+		for _, k := range page.GetKeys() {
+			q.After = k.GetId()
+			if k.GetInactive() {
+				a.Screen.Notef("%s is gone, but can get its key back until %s; to prevent that, run `ashlar key revoke %s`",
+					text.SafeName(k.GetName()), dateText(k.GetEndsUnixMs()), k.GetId())
+			}
+		}
+		hasMore = page.GetMore() && len(page.GetKeys()) > 0
+	}
 }
 
 func keyShowCommand(a *app.App) *cobra.Command {
@@ -319,9 +341,11 @@ func keyRevokeCommand(a *app.App) *cobra.Command {
 		Long: "revoke invalidates a key. When the command has succeeded, no further write is accepted with that key,\n" +
 			"even on open connections.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
-				id, err := revokeKey(ctx, a, c, args[0])
-				if err != nil {
+			return withKey(cmd.Context(), a, args[0], func(ctx context.Context, c *admin.Client, id string) error {
+				if id == args[0] {
+					cmdutil.WarnOfKeysNamed(ctx, a, c, id, true)
+				}
+				if err := c.RevokeKey(ctx, id); err != nil {
 					return err
 				}
 				a.Screen.Notef("revoked key %s", id)
@@ -329,22 +353,6 @@ func keyRevokeCommand(a *app.App) *cobra.Command {
 			})
 		},
 	}
-}
-
-// revokeKey revokes the key with this id or name, and returns its id.
-func revokeKey(ctx context.Context, a *app.App, c *admin.Client, name string) (string, error) {
-	id, err := cmdutil.FindKeyID(ctx, a, c, name)
-	// The key of a gateway that is gone is not listed, but could return.
-	if protocol.KindOf(err) == protocol.NotFound && access.CheckID(name) == nil && c.RevokeKey(ctx, name) == nil {
-		return name, nil
-	}
-	if err != nil {
-		return "", err
-	}
-	if id == name {
-		cmdutil.WarnOfKeysNamed(ctx, a, c, id, true)
-	}
-	return id, c.RevokeKey(ctx, id)
 }
 
 // withKey runs fn with the id of the key that has this id or name.

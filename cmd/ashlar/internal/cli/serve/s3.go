@@ -155,7 +155,6 @@ func (f *s3Flags) openGateway(a *app.App, logger *slog.Logger) (*server.Gateway,
 	g, err := server.OpenJoiningGateway(address, f.login.dir, f.config(logger))
 	if err == nil {
 		f.login.hosts, f.login.logger = g.IssuedHosts(), logger
-		g.RenewLogin = f.login.renewWhileRunning
 	}
 	return g, err
 }

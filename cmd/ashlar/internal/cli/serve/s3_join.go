@@ -155,15 +155,6 @@ func (l *gatewayLogin) renew(ctx context.Context) (cluster protocol.ID, err erro
 	return renewed.Cluster, renewed.Save(l.path())
 }
 
-// renewWhileRunning never uses the token, so that a revocation ends a gateway's service.
-func (l *gatewayLogin) renewWhileRunning(ctx context.Context) error {
-	_, err := l.renew(ctx)
-	if protocol.KindOf(err) == protocol.Unauthorized {
-		return adviseToRejoin(err)
-	}
-	return err
-}
-
 // enroll uses the token. why says what is wrong with the stored certificate.
 func (l *gatewayLogin) enroll(ctx context.Context, why error) error {
 	if l.token == "" {
