@@ -141,7 +141,10 @@ func TestVersionsComeFromTheNearMetaserver(t *testing.T) {
 	var version atomic.Uint64
 	version.Store(100)
 	far := serveVersion(t, r.cluster, func() uint64 {
-		<-time.After(2 * farMetaserver)
+		select { // the latency of the link
+		case <-time.After(2 * farMetaserver):
+		case <-t.Context().Done():
+		}
 		return version.Load()
 	})
 	near := serveVersion(t, r.cluster, version.Load)

@@ -121,11 +121,16 @@ func TestDeadDisksAreSilence(t *testing.T) {
 	}
 }
 
+// followersLog is the log of a metaserver that does not lead.
+type followersLog struct{ Log }
+
+func (followersLog) LeadershipAge() (ms int64, term uint64) { return 0, 0 }
+
 // TestAnotherNodeAtTheAddress: if another node responds at a node's address, that is no
 // answer of the node.
 func TestAnotherNodeAtTheAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := New(Config{Registry: prometheus.NewRegistry(), Ping: func(context.Context, string) (*pb.BlockserverStatus, error) {
+		d := New(Config{Log: followersLog{}, Registry: prometheus.NewRegistry(), Ping: func(context.Context, string) (*pb.BlockserverStatus, error) {
 			return &pb.BlockserverStatus{Registered: true, Node: 2}, nil
 		}})
 		l := &leading{Dispatcher: d}

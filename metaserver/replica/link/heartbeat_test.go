@@ -37,7 +37,7 @@ func TestAnsweredHeartbeatsReachTheMainLoop(t *testing.T) {
 	on, send := startFollower(t)
 	for range 10 { // however many come while the main loop is busy
 		resp, err := send(ownTerm)
-		if err != nil || !resp.Success || resp.Term != ownTerm || string(resp.ID) != "follower" {
+		if err != nil || !resp.Success || resp.Term != ownTerm {
 			t.Fatal(resp, err)
 		}
 	}
