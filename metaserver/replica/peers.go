@@ -70,8 +70,8 @@ type peer struct {
 	callErr  error
 	// answered is Contact.Answered. failingSince is when the calls began to fail, by the monotonic clock.
 	answered, failingSince time.Time
-	// failedAt is when the last one failed.
-	failedAt time.Time
+	// missedAt is when the last one failed, or else when the member came into the table. Its address may have been another's.
+	missedAt time.Time
 
 	// isAsked is set while a request is open. The last began at askedAt.
 	isAsked bool
@@ -147,7 +147,7 @@ func (r *Replica) updateMembers(servers []raft.Server) {
 	maps.DeleteFunc(t.of, func(id string, _ *peer) bool { return !hasServer(servers, id) })
 	for _, s := range servers {
 		if id := string(s.ID); id != r.id && t.of[id] == nil {
-			t.of[id] = &peer{answered: added}
+			t.of[id] = &peer{answered: added, missedAt: time.Now()}
 		}
 	}
 }
@@ -205,7 +205,7 @@ func (r *Replica) askPeer(id string, p *peer) {
 		p.failingSince = time.Now()
 	}
 	if err != nil {
-		p.failedAt = time.Now()
+		p.missedAt = time.Now()
 	}
 	p.calls, p.calledAt, p.callErr = p.calls.Record(advice.ReasonOf(err)), began, err
 }
@@ -257,12 +257,11 @@ func (r *Replica) Returned() (ids []string) {
 	t, limit := &r.watcher.peers, returnedFor*r.cfg.Pace
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	hasStarted := time.Since(t.began) < limit
-	if hasStarted {
+	if time.Since(t.began) < limit {
 		ids = append(ids, r.id)
 	}
 	for id, p := range t.of {
-		if hasStarted || time.Since(p.failedAt) < limit {
+		if time.Since(p.missedAt) < limit {
 			ids = append(ids, id)
 		}
 	}

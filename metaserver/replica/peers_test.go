@@ -314,6 +314,16 @@ func TestTheLeaderKnowsOfALinkBetweenItsFollowers(t *testing.T) {
 	}
 }
 
+// Gateways may still report the link to the member that has had the address before.
+func TestANewMemberCountsAsReturned(t *testing.T) {
+	r := &Replica{id: "own", cfg: Config{Pace: time.Minute, Now: time.Now}}
+	r.watcher.peers.of = map[string]*peer{"old": {}}
+	r.updateMembers([]raft.Server{{ID: "own"}, {ID: "old"}, {ID: "new"}})
+	if got := r.Returned(); !slices.Equal(got, []string{"new"}) {
+		t.Errorf("%v have returned", got)
+	}
+}
+
 func TestAnIdleLeaderRepeatsItselfSeldom(t *testing.T) {
 	tier.Need(t, tier.CI)
 	t.Parallel()
