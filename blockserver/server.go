@@ -183,7 +183,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		Cluster: s.store.Cluster(), Generation: s.ownGeneration, MaxAnswer: protocol.MaxStoredSize, Trust: cfg.trust, Servers: trust.Block | trust.Meta,
 		Relays: s.relays,
 	})
-	s.links = prober.NewReporter(s.life, s.relays, s.peers.Probe)
+	s.links = prober.NewReporter(s.life, s.relays, cfg.trust)
 	// Use one worker per disk for the leader's orders, but few enough that a quarter of the memory is left for clients
 	// even if each worker holds a block of the largest size.
 	workers := min(len(cfg.Data), int(cfg.MaxMemory*3/4/protocol.MaxBlockSize))

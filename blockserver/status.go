@@ -49,7 +49,6 @@ func (s *Server) Status() *pb.BlockserverStatus {
 		MakesPieces: true, ParityFormat: parity.RawFormat, Release: release.Name(), SupportedLevel: release.FeatureLevel,
 		FreeSlots:   uint32(max(0, s.memory.bytes.Limit()-s.memory.bytes.Used()) / protocol.DefaultBlockSize),
 		MemoryBytes: uint64(s.memory.bytes.Limit()), AcceptsPlain: s.cfg.trust != nil && s.cfg.Insecure,
-		BadLinks: s.links.BadLinks(s.metaservers()),
 	}
 	response.IsStopping = s.cfg.IsStopping != nil && s.cfg.IsStopping()
 	if !cluster.IsZero() {
@@ -61,7 +60,7 @@ func (s *Server) Status() *pb.BlockserverStatus {
 	if m := s.member.Load(); m != nil {
 		response.Registered, response.Node, response.Incarnation = true, uint32(m.node), uint64(m.incarnation)
 	}
-	scrubbed := s.scrub.Status()
+	scrubbed, stored := s.scrub.Status(), uint64(0)
 	for i, d := range s.store.Disks() {
 		status := &pb.DiskStatus{
 			Scrub:  scrubToWire(scrubbed[i]),
@@ -79,7 +78,9 @@ func (s *Server) Status() *pb.BlockserverStatus {
 			}
 		}
 		response.Disks = append(response.Disks, status)
+		stored += d.Acks
 	}
+	response.BadLinks = s.links.BadLinks(s.metaservers(), stored)
 	for _, d := range s.store.MissingDisks() {
 		path, why := s.cfg.folders.DescribeMissing(d.ID)
 		response.Disks = append(response.Disks, &pb.DiskStatus{Disk: d.ID[:], Path: path, Missing: true, Failure: "missing: " + cmp.Or(why, d.Why)})

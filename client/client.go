@@ -233,7 +233,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	c.probes = rpc.NewClient(wire)
 	wire.Relays = relay.NewPaths(c.findBlockRelays, cfg.Logger)
 	context.AfterFunc(c.life, wire.Relays.Close)
-	c.links = prober.NewReporter(c.life, wire.Relays, transport.Probe)
+	c.links = prober.NewReporter(c.life, wire.Relays, source)
 	c.nodes = rpc.NewClient(wire)
 	c.fleet = blocks.NewFleet(blocks.Config{
 		Doer: c.nodes, Meta: group, Codec: codec, Buffers: c.buffers, DiskBytes: cfg.MemoryBudget, CapacityChanged: c.resizeBudgets,

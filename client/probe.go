@@ -39,4 +39,6 @@ func (c *Client) ProbeNode(ctx context.Context, address string) (time.Time, erro
 
 // BadLinks returns this client's links to blockservers and metaservers that are slow or broken, for the report of a gateway.
 // From the first call on, the client probes all metaservers, and each link on which a transfer has failed until it works again.
-func (c *Client) BadLinks() []*pb.Link { return c.links.BadLinks(c.Metaservers()) }
+func (c *Client) BadLinks() []*pb.Link {
+	return c.links.BadLinks(c.Metaservers(), uint64(c.stats.blocksSent.Load()+c.stats.blocksFetched.Load()))
+}

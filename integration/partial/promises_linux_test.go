@@ -39,6 +39,8 @@ type trial struct {
 	role  Role
 	// metaservers, unless it is 0, is the number of metaservers that a Gateway or a Blockserver cannot reach.
 	metaservers int
+	// strikesAllNodes gives every blockserver the same fault.
+	strikesAllNodes bool
 	// duringHandover breaks the link while the leader hands over to its first end.
 	duringHandover bool
 	// asksMayStop stops a server that may stop. Otherwise a machine whose loss the cluster survives is switched off.
@@ -52,6 +54,8 @@ var knownTrials = []trial{
 	{layout: smallRoles, fault: LinkFault{Traffic: AllTraffic, Direction: Both, Loss: Everything}, role: Voter, duringHandover: true},
 	{layout: smallRoles, fault: LinkFault{Traffic: Clients, Direction: Out, Loss: Everything}, role: Gateway, metaservers: 2, asksMayStop: true},
 	{layout: smallRoles, fault: LinkFault{Traffic: AllTraffic, Direction: Both, Loss: Everything}, role: Blockserver, metaservers: 1},
+	{layout: smallRoles, fault: LinkFault{Traffic: Clients, Direction: Out, Loss: LargePackets}, role: Gateway, metaservers: 2},
+	{layout: smallRoles, fault: LinkFault{Traffic: AllTraffic, Direction: Out, Loss: Everything}, role: Blockserver, metaservers: 2, strikesAllNodes: true},
 	{layout: smallRoles, role: Blockserver, asksMayStop: true},
 }
 
@@ -86,6 +90,9 @@ func (tr trial) name() string {
 	}
 	if tr.metaservers > 0 {
 		name += fmt.Sprintf("-to-%d-metaservers", tr.metaservers)
+	}
+	if tr.strikesAllNodes {
+		name += "-from-all-nodes"
 	}
 	if tr.duringHandover {
 		name += "-during-handover"
@@ -160,6 +167,9 @@ func (tr trial) run(t *testing.T) {
 		return err
 	}))
 	t.Logf("%s is struck, %s has led, and %s goes", part.Host.Name, leader.Host.Name, victim.Name)
+	if reachOnlyLeader := tr.metaservers == seats-1 && (tr.role == Gateway || tr.strikesAllNodes); reachOnlyLeader && victim == leader.Host {
+		t.Errorf("the cluster promises to do without %s, although no other metaserver is within reach", victim.Name)
+	}
 	if needed != nil {
 		must(t, syscall.Kill(needed.PID(), syscall.SIGTERM))
 		must(t, s.Await("--stop-wait to hold back "+needed.Name, func() error {
@@ -197,20 +207,12 @@ func (tr trial) run(t *testing.T) {
 
 // breakLinks returns when the leader must have noticed the fault.
 func (tr trial) breakLinks(t *testing.T, s *Site, leader, part Part) (heal func() error) {
-	peerRole := part.Host.program
-	if tr.metaservers > 0 {
-		peerRole = metaserver
-	}
-	var faults []LinkFault
-	for i, h := range tr.fault.listPeers(s, part) {
-		if h != leader.Host && h.program.includes(peerRole) && len(faults) < max(1, tr.metaservers) {
-			t.Logf("the link between %s and %s breaks", part.Host.Name, h.Name)
-			tr.fault.Peer = 1 + i
-			faults = append(faults, tr.fault)
+	faults := map[Part][]LinkFault{part: tr.listFaults(t, s, leader, part)}
+	if tr.strikesAllNodes {
+		for _, h := range without(s.listHosts(blockserver), part.Host) {
+			other := Part{Host: h, Role: Blockserver}
+			faults[other] = tr.listFaults(t, s, leader, other)
 		}
-	}
-	if len(faults) < max(1, tr.metaservers) {
-		t.Fatalf("the fault finds only the links %+v", faults)
 	}
 	var transferring sync.WaitGroup
 	if tr.duringHandover {
@@ -218,9 +220,11 @@ func (tr trial) breakLinks(t *testing.T, s *Site, leader, part Part) (heal func(
 		transferring.Go(func() { _, _ = asker.Ask("member", "transfer", part.Member) })
 	}
 	var err error
-	for _, f := range faults {
-		if heal, err = f.strike(s, part); err != nil {
-			break
+	for struck, list := range faults {
+		for _, f := range list {
+			if err == nil {
+				heal, err = f.strike(s, struck)
+			}
 		}
 	}
 	transferring.Wait()
@@ -232,6 +236,25 @@ func (tr trial) breakLinks(t *testing.T, s *Site, leader, part Part) (heal func(
 	_, err = s.AwaitService(s.FullService(), time.Now(), notice)
 	must(t, err)
 	return heal
+}
+
+// listFaults returns a fault for each link of part that is to break.
+func (tr trial) listFaults(t *testing.T, s *Site, leader, part Part) (faults []LinkFault) {
+	peerRole := part.Host.program
+	if tr.metaservers > 0 {
+		peerRole = metaserver
+	}
+	for i, h := range tr.fault.listPeers(s, part) {
+		if h != leader.Host && h.program.includes(peerRole) && len(faults) < max(1, tr.metaservers) {
+			t.Logf("the link between %s and %s breaks", part.Host.Name, h.Name)
+			tr.fault.Peer = 1 + i
+			faults = append(faults, tr.fault)
+		}
+	}
+	if len(faults) < max(1, tr.metaservers) {
+		t.Fatalf("the fault finds only the links %+v", faults)
+	}
+	return faults
 }
 
 // electWithoutNode changes the leader while a node is down. The new leader's very first answers must know of that node.

@@ -156,7 +156,7 @@ var rooms = []room{
 	{"internal/health/advice", []string{"protocol", "protocol/pb", "protocol/trust"}},
 	{"internal/backup/backupparts", []string{"protocol", "protocol/pb"}},
 	{"internal/network/links", []string{"protocol/pb"}},
-	{"internal/network/prober", []string{"protocol/pb"}},
+	{"internal/network/prober", []string{"protocol/pb", "protocol/trust"}},
 	{"internal/backup/carry", []string{"client", "protocol", "protocol/lifecycle", "protocol/pb"}},
 	{"internal/health/damage", []string{"protocol", "protocol/pb", "protocol/rpc"}},
 	{"internal/block/inprocess", []string{"protocol", "protocol/pb", "protocol/trust"}},

@@ -3,6 +3,8 @@ package prober
 import (
 	"context"
 	"errors"
+	"net"
+	"sync"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -12,11 +14,14 @@ import (
 	"github.com/ashlar/ashlar/internal/network/relay"
 	"github.com/ashlar/ashlar/internal/network/resolve"
 	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/trust"
 )
 
 const (
 	reporterDoubtEvery, reporterRoutineEvery = 5 * time.Second, 20 * time.Second
-	// connectTimeout bounds a routine probe, which only makes a TCP connection.
+	// busyEvery is the time between two thorough probes of a metaserver while blocks come faster than a trickle.
+	busyEvery = 10 * time.Second
+	// connectTimeout bounds the making of a TCP connection, which is all that a routine probe does.
 	connectTimeout = 3 * time.Second
 	// lateProbe is the time after which a probe that succeeds shows a slow link.
 	lateProbe = 3 * time.Second
@@ -28,18 +33,30 @@ const (
 type Reporter struct {
 	prober *Prober
 	paths  *relay.Paths
-	direct func(ctx context.Context, address string) error
+	trust  *trust.Source
+	dial   func(ctx context.Context, address string) (net.Conn, error)
+
+	mu sync.Mutex
+	// usage has counted the server's blocks up to counted. suspected is when they have last caused probes.
+	usage     Usage
+	counted   uint64
+	suspected time.Time
 }
 
-// NewReporter returns a Reporter that works until ctx ends. direct is rpc.Client.Probe of a client of metaservers.
-func NewReporter(ctx context.Context, paths *relay.Paths, direct func(ctx context.Context, address string) error) *Reporter {
-	return &Reporter{prober: New(ctx, reporterDoubtEvery, reporterRoutineEvery), paths: paths, direct: direct}
+// NewReporter returns a Reporter that works until ctx ends. source is nil without TLS.
+func NewReporter(ctx context.Context, paths *relay.Paths, source *trust.Source) *Reporter {
+	return &Reporter{prober: New(ctx, reporterDoubtEvery, reporterRoutineEvery), paths: paths, trust: source, dial: resolve.Dial}
 }
 
 // BadLinks returns the links that are slow or broken, sorted by address. Probes begin with the first call, so a program
-// that reports no links sends none.
-func (r *Reporter) BadLinks(metaservers []string) (bad []*pb.Link) {
+// that reports no links sends none. blocks counts those that the server has stored or transferred so far.
+func (r *Reporter) BadLinks(metaservers []string, blocks uint64) (bad []*pb.Link) {
 	r.prober.Keep(metaservers, r.probeMetaserver)
+	if r.isDueByUsage(blocks) {
+		for _, address := range metaservers {
+			r.prober.Suspect(address, r.probeMetaserver)
+		}
+	}
 	r.paths.OnFailure(r.suspect)
 	for _, e := range r.prober.Entries() {
 		if e.State() != pb.Link_WORKS && len(bad) < MaxLinks {
@@ -47,6 +64,18 @@ func (r *Reporter) BadLinks(metaservers []string) (bad []*pb.Link) {
 		}
 	}
 	return bad
+}
+
+func (r *Reporter) isDueByUsage(blocks uint64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	isBusy := r.usage.Add(blocks-min(r.counted, blocks), time.Second, time.Now())
+	r.counted = blocks
+	if !isBusy || time.Since(r.suspected) < busyEvery {
+		return false
+	}
+	r.suspected = time.Now()
+	return true
 }
 
 func (r *Reporter) suspect(address string, send relay.Probe) {
@@ -57,16 +86,27 @@ func (r *Reporter) suspect(address string, send relay.Probe) {
 }
 
 func (r *Reporter) probeMetaserver(ctx context.Context, address string, isThorough bool) error {
-	if isThorough {
-		return measure(func() error { return r.direct(ctx, address) })
+	connect := func(ctx context.Context) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+		defer cancel()
+		return r.dial(ctx, address)
 	}
-	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
-	defer cancel()
-	conn, err := resolve.Dial(ctx, address)
-	if err != nil {
-		return err
+	if !isThorough {
+		conn, err := connect(ctx)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
 	}
-	return conn.Close()
+	return measure(func() error {
+		ctx, cancel := context.WithTimeout(ctx, mtuprobe.Patience) // A line that uploads fill is slow, and not broken.
+		defer cancel()
+		conn, err := r.trust.Dial(ctx, address, trust.Meta, connect)
+		if err != nil {
+			return err
+		}
+		return mtuprobe.Send(ctx, conn)
+	})
 }
 
 // measure runs a large probe, and tells a slow link from one that loses large packets.

@@ -3,6 +3,7 @@ package prober
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"os"
 	"sync/atomic"
@@ -47,10 +48,10 @@ func TestAFailedCallHasItsLinkFollowed(t *testing.T) {
 					time.Sleep(min(c.takes, timeout))
 					return c.err
 				}
-				reporter.BadLinks(nil)
+				reporter.BadLinks(nil, 0)
 				_ = paths.DestinationOf("node:1").Watch(send, func() error { return errors.New("no response") })
 				time.Sleep(time.Minute)
-				got := append(reporter.BadLinks(nil), nil)[0]
+				got := append(reporter.BadLinks(nil, 0), nil)[0]
 				if got.GetState() != c.state || got.GetReason() != c.reason {
 					t.Errorf("the link is %v", got)
 				}
@@ -58,8 +59,55 @@ func TestAFailedCallHasItsLinkFollowed(t *testing.T) {
 				time.Sleep(time.Minute)
 				before := probes.Load()
 				time.Sleep(time.Hour)
-				if left := reporter.BadLinks(nil); len(left) > 0 || probes.Load() != before {
+				if left := reporter.BadLinks(nil, 0); len(left) > 0 || probes.Load() != before {
 					t.Errorf("after the fault: %v, and %d more probes", left, probes.Load()-before)
+				}
+			})
+		})
+	}
+}
+
+// TestLargePacketsToAMetaserver: new connections work throughout, so routine probes notice nothing.
+func TestLargePacketsToAMetaserver(t *testing.T) {
+	const reportEvery, never = 2 * time.Second, 24 * time.Hour
+	for name, c := range map[string]struct {
+		blocksPerReport uint64
+		takes, within   time.Duration
+		want            pb.Link_State
+	}{
+		"a busy server notices their loss soon": {10, never, 35 * time.Second, pb.Link_BROKEN},
+		"a trickle pays for no probes":          {1, never, thoroughEvery - 2*time.Minute, pb.Link_WORKS},
+		"an idle server notices it in the end":  {0, never, thoroughEvery, pb.Link_BROKEN},
+		"a full line is only slow":              {10, 5 * time.Second, time.Minute, pb.Link_SLOW},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var takes atomic.Int64
+				reporter := NewReporter(t.Context(), relay.NewPaths(nil, nil), nil)
+				reporter.dial = func(context.Context, string) (net.Conn, error) {
+					near, far := net.Pipe()
+					respond := time.AfterFunc(time.Duration(takes.Load()), func() { _, _ = io.WriteString(far, "HTTP/1.1 204 No Content\r\n\r\n") })
+					go func() {
+						_, _ = io.Copy(io.Discard, far)
+						respond.Stop()
+					}()
+					return near, nil
+				}
+				var blocks uint64
+				reportFor := func(d time.Duration) (state pb.Link_State) {
+					for range d / reportEvery {
+						time.Sleep(reportEvery)
+						blocks += c.blocksPerReport
+						state = append(reporter.BadLinks([]string{"meta:1"}, blocks), nil)[0].GetState()
+					}
+					return state
+				}
+				if got := reportFor(time.Minute); got != pb.Link_WORKS {
+					t.Fatalf("before the fault, the link is %v", got)
+				}
+				takes.Store(int64(c.takes))
+				if got := reportFor(c.within); got != c.want {
+					t.Errorf("the link is %v", got)
 				}
 			})
 		})
@@ -79,18 +127,18 @@ func TestLinksAreFollowedWithinLimits(t *testing.T) {
 			synctest.Wait()
 		}
 		fail("unasked:1")
-		if reporter.BadLinks(nil) != nil || probes.Load() > 0 {
+		if reporter.BadLinks(nil, 0) != nil || probes.Load() > 0 {
 			t.Error("a link is followed although nobody has asked for it")
 		}
 		for i := range 2 * MaxLinks {
 			fail(string(rune('A' + i)))
 		}
 		time.Sleep(time.Minute)
-		if got := len(reporter.BadLinks(nil)); got != MaxLinks {
+		if got := len(reporter.BadLinks(nil, 0)); got != MaxLinks {
 			t.Errorf("%d links are followed", got)
 		}
 		time.Sleep(suspectFor)
-		if got := reporter.BadLinks(nil); got != nil {
+		if got := reporter.BadLinks(nil, 0); got != nil {
 			t.Errorf("links that nothing uses are still followed: %v", got)
 		}
 	})
