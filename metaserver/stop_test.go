@@ -42,13 +42,13 @@ func TestCopiesInFlightAllowAStop(t *testing.T) {
 	var isDone atomic.Bool
 	asking.Go(func() {
 		defer isDone.Store(true)
-		var ans pb.NodeStopAnswer
-		if err := g.client.Call(t.Context(), g.servers[0].ClientAddr(), protocol.PathNodeStop, &pb.NodeStopRequest{Node: 1}, &ans); !ans.MayStop {
-			t.Errorf("node 1 may not stop: %v, %v", &ans, err)
-		}
 		for _, to := range []pb.NodeState{pb.NodeState_NODE_STATE_MAINTENANCE, pb.NodeState_NODE_STATE_UP} {
 			if err := g.client.Call(t.Context(), g.servers[0].ClientAddr(), protocol.PathNodeSet, &pb.NodeSetRequest{Node: 1, State: to}, &pb.NodeSetAnswer{}); err != nil {
 				t.Errorf("%v: %v", to, err)
+			}
+			var ans pb.NodeStopAnswer
+			if err := g.client.Call(t.Context(), g.servers[0].ClientAddr(), protocol.PathNodeStop, &pb.NodeStopRequest{Node: 1}, &ans); !ans.MayStop {
+				t.Errorf("node 1 is %v, and may not stop: %v, %v", to, &ans, err)
 			}
 		}
 	})

@@ -33,7 +33,7 @@ func (a *API) judgeStop(ctx context.Context, nodes []uint32, members []string) (
 		return verdict, nil
 	}
 	listLacking := func(ctx context.Context, _ *pb.WorkListRequest) (*pb.WorkListAnswer, error) {
-		lacking, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, facts.ListServing(), stopping.ListLacking)
+		lacking, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, facts.Stop.Nodes, stopping.ListLacking)
 		return lacking.Work, err
 	}
 	haveArrived, err := a.copiesForStop.Await(ctx, &pb.ClusterStatus{AtRiskIsListed: true}, listLacking, stopCopiesTimeout)
@@ -70,7 +70,9 @@ func (a *API) readStopFacts(ctx context.Context, nodes []uint32, members []strin
 			}
 		}
 		for i, n := range hardware.Nodes {
-			hardware.Nodes[i].Down = n.Down || roll.nodes[n.ID] == isSilent
+			// The write quorum may depend on a node in question that is only slow.
+			hasJustEnded := roll.nodes[n.ID] == isSilent && !slices.Contains(nodes, n.ID)
+			hardware.Nodes[i].Down = n.Down || hasJustEnded
 		}
 		// A node without blocks is in no promise, but it stops with the other servers of its process.
 		for _, n := range known.GetNodes() {
@@ -93,7 +95,7 @@ func (a *API) readStopFacts(ctx context.Context, nodes []uint32, members []strin
 		if f.Cluster, err = state.ClusterRow(r); err != nil {
 			return f, err
 		}
-		f.Lacking, err = stopping.ListLacking(r, f.ListServing())
+		f.Lacking, err = stopping.ListLacking(r, f.Stop.Nodes)
 		return f, err
 	})
 }

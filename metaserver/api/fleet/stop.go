@@ -126,7 +126,10 @@ func (v *Verbs) beginMaintenance(ctx context.Context, node uint32) (*pb.NodeSetA
 		return nil, err
 	}
 	verdict, err := v.cfg.JudgeStop(ctx, []uint32{node}, nil)
-	if err != nil || verdict.Obstacle != stopping.OtherStop {
+	// The other server may have stopped already.
+	hasNewFault := hasChanged && verdict.Obstacle == stopping.Fault
+	isRefused := verdict.Obstacle == stopping.OtherStop || hasNewFault
+	if err != nil || !isRefused {
 		return ans, err
 	}
 	if hasChanged {

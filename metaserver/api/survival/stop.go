@@ -10,7 +10,7 @@ import (
 // Stop is what follows if some servers stop together.
 type Stop struct {
 	// Nodes has the ids of their nodes, and Metaservers indexes into Cluster.Metaservers. HasVoter means that one of these
-	// metaservers votes and responds.
+	// metaservers votes, even if it seems to be down: the quorum may still depend on it.
 	Nodes       []uint32
 	Metaservers []int
 	HasVoter    bool
@@ -40,7 +40,7 @@ func JudgeStop(c Cluster, nodes []uint32, metaservers []int) Stop {
 	for _, i := range l.nodes {
 		s.Nodes = append(s.Nodes, c.Nodes[i].ID)
 	}
-	s.HasVoter = slices.ContainsFunc(l.metaservers, func(i int) bool { return c.Metaservers[i].Voter && !c.Metaservers[i].Down })
+	s.HasVoter = slices.ContainsFunc(l.metaservers, func(i int) bool { return c.Metaservers[i].Voter })
 	if lack, causes := newJudge(c).findLack(l); lack != "" {
 		usually, _ := newJudge(c.withoutFaults()).findLack(l)
 		s.Why, s.IsAlways = without+" "+lack+causes, lack == usually

@@ -239,6 +239,9 @@ func TestAStopSaysWhetherWaitingHelps(t *testing.T) {
 			t.Errorf("%s: %+v", name, s)
 		}
 	}
+	if s := JudgeStop(build("vN VN vN", 3, 2, withoutLabels), nil, []int{0}); !s.HasVoter || s.Why == "" || s.IsAlways {
+		t.Errorf("a voter that seems to be down, although the leader has its quorum: %+v", s)
+	}
 	if s := JudgeStop(build("VN,N VN,N VN,N", 3, 2, nil), []uint32{3}, nil); !slices.Equal(s.Nodes, []uint32{3, 4}) || !s.HasVoter {
 		t.Errorf("a node of `ashlar server` stops with %+v", s)
 	}

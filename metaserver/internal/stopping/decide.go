@@ -77,20 +77,24 @@ func Decide(f Facts) Verdict {
 	if obstacle == None {
 		return Verdict{}
 	}
-	// The restart may be what brings space, or a silent server back.
-	lacksSpace := obstacle == LastCopies && slices.ContainsFunc(f.Nodes, func(n Node) bool { return n.IsFull })
-	isGoneAlready := !f.Stop.HasVoter && len(f.ListServing()) == 0
-	return Verdict{Obstacle: obstacle, Why: why, IsAlwaysNeeded: obstacle == Shape || lacksSpace || isGoneAlready}
+	// The restart may be what brings space, or a silent node back.
+	nodesAreGone := !slices.ContainsFunc(f.Nodes, f.isOwnAndServes)
+	isLasting := nodesAreGone && !f.Stop.HasVoter
+	if obstacle == LastCopies {
+		isLasting = nodesAreGone || !f.hasRepairTargets()
+	}
+	return Verdict{Obstacle: obstacle, Why: why, IsAlwaysNeeded: isLasting || obstacle == Shape}
 }
 
-// ListServing returns the nodes in question that the cluster counts on.
-func (f Facts) ListServing() (ids []uint32) {
-	for _, n := range f.Nodes {
-		if f.isOwn(n) && !n.IsSilent && n.GetState() != pb.NodeState_NODE_STATE_MAINTENANCE {
-			ids = append(ids, n.ID)
-		}
-	}
-	return ids
+// hasRepairTargets reports whether enough other nodes have free space to take a write quorum of copies.
+func (f Facts) hasRepairTargets() bool {
+	targets := slices.DeleteFunc(f.listOthers(), func(n Node) bool { return n.IsFull || n.GetState() != pb.NodeState_NODE_STATE_UP })
+	return len(targets) >= int(f.Cluster.GetSettings().GetQuorum())
+}
+
+// isOwnAndServes ignores IsSilent, because a busy node may miss one request.
+func (f Facts) isOwnAndServes(n Node) bool {
+	return f.isOwn(n) && !n.IsNoticed && n.GetState() != pb.NodeState_NODE_STATE_MAINTENANCE
 }
 
 func (f Facts) isOwn(n Node) bool { return slices.Contains(f.Stop.Nodes, n.ID) }

@@ -34,6 +34,8 @@ func TestDecide(t *testing.T) {
 		isAtRisk      = func(f *Facts) { f.AtRisk = 1 }
 		otherIsEmpty  = func(f *Facts) { f.Nodes[1].Copies = 0 }
 		otherIsFull   = func(f *Facts) { f.Nodes[1].IsFull = true }
+		hasThreeNodes = func(f *Facts) { f.Nodes = f.Nodes[:3] }
+		hasTwoNodes   = func(f *Facts) { f.Nodes = f.Nodes[:2] }
 		otherLeaves   = func(f *Facts) { f.Nodes[1].IsLeaving = true }
 		otherRests    = func(f *Facts) { f.Nodes[1].State = pb.NodeState_NODE_STATE_MAINTENANCE }
 		otherLists    = func(f *Facts) { f.Nodes[1].InventoryDue = &pb.Version{} }
@@ -42,7 +44,8 @@ func TestDecide(t *testing.T) {
 		hasBothNodes  = func(f *Facts) { f.Stop.Nodes = []uint32{1, 2} }
 		onlyVoter     = func(f *Facts) { f.Stop.Nodes = nil }
 		onlyNode      = func(f *Facts) { f.Stop.HasVoter = false }
-		ownIsSilent   = func(f *Facts) { f.Nodes[0].IsSilent = true }
+		ownIsSlow     = func(f *Facts) { f.Nodes[0].IsSilent = true }
+		ownIsSilent   = func(f *Facts) { f.Nodes[0].IsSilent, f.Nodes[0].IsNoticed = true, true }
 		takesQuorum   = func(f *Facts) { f.Stop.Why = "no quorum" }
 		asAlways      = func(f *Facts) { f.Stop.IsAlways = true }
 	)
@@ -56,7 +59,11 @@ func TestDecide(t *testing.T) {
 		"copies that do not arrive":          {changes{lacksCopies}, LastCopies, "2 referenced blocks", false},
 		"copies in flight":                   {changes{lacksCopies, theyArrive}, None, "", false},
 		"copies in flight hide no other":     {changes{lacksCopies, theyArrive, hasSingleCopy}, Shape, "3 referenced blocks", true},
-		"copies without space":               {changes{lacksCopies, otherIsFull}, LastCopies, "blocks", true},
+		"copies without space":               {changes{lacksCopies, hasThreeNodes, otherIsFull}, LastCopies, "blocks", true},
+		"copies with space on other nodes":   {changes{lacksCopies, otherIsFull}, LastCopies, "blocks", false},
+		"copies without a third node":        {changes{lacksCopies, hasTwoNodes}, LastCopies, "blocks", true},
+		"copies on a disk that has failed":   {changes{lacksCopies, ownIsSilent}, LastCopies, "blocks", true},
+		"a slow node waits for its turn":     {changes{onlyNode, ownIsSlow, otherLeaves}, OtherStop, "node 2", false},
 		"a narrow code":                      {changes{hasWeakStripe}, Shape, "7 stripes", true},
 		"a long repair":                      {changes{hasBacklog}, LastCopies, "so many blocks", false},
 		"a long repair that has just begun":  {changes{hasBacklog, theyArrive}, LastCopies, "so many blocks", false},

@@ -28,11 +28,8 @@ func ListLacking(r state.Reader, nodes []uint32) (Lacking, error) {
 	}
 	var weak []state.DueWork
 	for _, class := range []uint32{state.ClassRedundancy, state.ClassRebuild} {
-		// The lane is the number of copies that the block or the stripe is worth.
-		for lane := range cluster.GetSettings().GetQuorum() + 1 {
-			if class == state.ClassRedundancy && lane == 0 {
-				continue // No node has these blocks.
-			}
+		// The lane is the number of copies that the block or the stripe is worth. No wait repairs those of lane 0.
+		for lane := uint32(1); lane <= cluster.GetSettings().GetQuorum(); lane++ {
 			rows, err := state.ListDueWork(r, class, lane, math.MaxInt64, state.Place{}, maxLacking+1-len(weak))
 			if err != nil {
 				return l, err
