@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ashlar/ashlar/integration/tier"
 )
@@ -28,7 +29,7 @@ var (
 
 // TestSeparateRoles follows the page that deploys them, and then the page about blocks.
 func TestSeparateRoles(t *testing.T) {
-	ctx := begin(t)
+	ctx := beginWithin(t, 8*time.Minute)
 	for _, program := range []string{"apt", "jq", "b3sum"} {
 		tier.NeedProgram(t, program)
 	}
@@ -48,6 +49,7 @@ func TestSeparateRoles(t *testing.T) {
 	for word, token := range findTokens(r.follow(readBlocks(t, deployPage, "Start the first metaserver")...)) {
 		r.words[word] = token
 	}
+	servers[0].expect("ashlar service metaserver --log-level debug 2>&1", "warning: .* waiting cannot help: .* no quorum")
 	for _, heading := range []string{"Start the other metaservers", "Start the blockservers", "Start the gateway", "Log in"} {
 		r.follow(readBlocks(t, deployPage, heading)...)
 	}
@@ -65,6 +67,7 @@ func TestSeparateRoles(t *testing.T) {
 		r.follow(readBlocks(t, blocksPage, heading)...)
 	}
 	changeSettings(r)
+	restartBesideOtherStops(r)
 
 	for i, m := range servers {
 		m.must("systemctl stop ashlar-" + roles[i])
@@ -133,6 +136,20 @@ func (m *machine) checkConsole(link string) {
 	m.t.Helper()
 	console, secret, _ := strings.Cut(strings.TrimSpace(link), "/signin#")
 	m.must(`curl -sSf --cookie-jar /tmp/cookies --header "Origin: $1" --data "$2" $1/signin; curl -sSf --cookie /tmp/cookies $1/ | grep 'Sign out'`, console, secret)
+}
+
+// restartBesideOtherStops checks that the servers ask the leader, also with the certificate of a blockserver.
+func restartBesideOtherStops(r *reader) {
+	r.t.Helper()
+	you := r.machines["you$"]
+	you.await(inSession("ashlar node maintenance 2"))
+	r.machines["host4#"].expect("! ashlar service blockserver --log-level debug 2>&1", "node 2 is in maintenance")
+	you.must(inSession("ashlar node maintenance 2 --end"))
+
+	r.machines["host3#"].must("systemctl stop ashlar-metaserver")
+	r.machines["host2#"].expect("! ashlar service metaserver --log-level debug 2>&1", "have no quorum")
+	r.machines["host3#"].must("systemctl start ashlar-metaserver")
+	r.machines["host2#"].must("ashlar service metaserver --log-level debug")
 }
 
 // changeSettings follows the page, and then makes mistakes, which must leave the servers as they were.

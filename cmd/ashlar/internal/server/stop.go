@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // neighborTimeout bounds the health check of another machine, and neighborPause is the least time between two rounds.
@@ -44,7 +45,15 @@ func (s *runningServer) delayStop(ctx context.Context) (context.Context, context
 }
 
 func (s *runningServer) awaitOtherMachines(ctx context.Context, m *machine.Machine) {
-	facts := stopFacts{limit: s.cfg.StopWait, askLeader: func() (monitor.StopAnswer, error) { return m.Monitor().AskToStop(ctx) }}
+	var answer monitor.StopAnswer
+	var unanswered error
+	facts := stopFacts{limit: s.cfg.StopWait, askLeader: func() (monitor.StopAnswer, error) {
+		answer, unanswered = m.Monitor().AskToStop(ctx)
+		if protocol.KindOf(unanswered) == protocol.Unsupported {
+			answer.Why = m.Monitor().Report(ctx).Facts().FindMissingServer(ctx, neighborTimeout)
+		}
+		return answer, unanswered
+	}}
 	_, port, _ := net.SplitHostPort(s.s3Address()) // With an invalid address, the server has ended already.
 	last, logged := time.Now(), ""
 	for {
@@ -58,6 +67,11 @@ func (s *runningServer) awaitOtherMachines(ctx context.Context, m *machine.Machi
 			s.stopPhase.Store(phaseLeaving)
 			continue
 		case stopSafely:
+			if unanswered != nil {
+				s.logger.Warn("this server stops without the leader's answer, because the other machines pass their checks", "error", unanswered)
+			} else if answer.Why != "" {
+				s.logger.Warn("this server stops although the cluster needs it, because waiting cannot help", "why", answer.Why)
+			}
 			return
 		case stopWithCluster:
 			s.logger.Warn("no other machine keeps running or has returned, so this server stops too", "why", why)

@@ -112,7 +112,8 @@ func (f *stopFacts) findObstacle() string {
 	switch {
 	case lacking >= 0:
 		if !f.hasRedundancy {
-			if answer, err := f.askLeader(); err == nil && !answer.MustWait() {
+			// Only a yes counts, because the cluster may be too small just until the other machine has its vote.
+			if answer, err := f.askLeader(); err == nil && answer.Why == "" {
 				return ""
 			}
 		}

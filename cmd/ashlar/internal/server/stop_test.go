@@ -31,6 +31,15 @@ func TestAStopWaitsOnlyForANoThatPasses(t *testing.T) {
 	}
 }
 
+func TestAMachineWaitsForTheVoteOfOneThatFills(t *testing.T) {
+	facts := stopFacts{others: []neighbor{{responds: true}}, askLeader: func() (monitor.StopAnswer, error) {
+		return monitor.StopAnswer{Why: "it has one of two voters", IsAlwaysNeeded: true}, nil
+	}}
+	if facts.findObstacle() == "" {
+		t.Error("it takes the quorum")
+	}
+}
+
 func TestStopObstacles(t *testing.T) {
 	// Another machine has - if it is down, ! if it lacks its redundancy, . if it waits to stop, and > if it leaves.
 	for _, c := range []struct {

@@ -188,13 +188,16 @@ func (s *roleService) checkRestart(ctx context.Context) error {
 	}
 	err := repeatCheck(ctx, func() error { return s.askToStop(ctx) })
 	// A cluster without a leader does not serve, and this restart may be what it needs.
+	if errors.Is(err, errNoLeader) && ctx.Err() == nil {
+		s.app.Screen.Notef("ashlar: warning: %s restarts without a check of the cluster, because %v", s.unit, err)
+	}
 	if err == nil || errors.Is(err, errNoLeader) {
 		return ctx.Err()
 	}
 	return protocol.Errorf(protocol.PreconditionFailed, "%s may not restart now, so nothing was changed: %w. Run this line again when that has passed. %s", s.unit, err, override)
 }
 
-var errNoLeader, errNoAnswer = errors.New("the cluster has no leader"), errors.New("it does not say whether it may stop")
+var errNoLeader, errNoAnswer = errors.New("it reaches no leader"), errors.New("it does not say whether it may stop")
 
 // askToStop makes the server announce its stop, and ask the leader. After a yes, the announcement lasts until ctx is done.
 func (s *roleService) askToStop(ctx context.Context) error {
@@ -203,6 +206,9 @@ func (s *roleService) askToStop(ctx context.Context) error {
 	var answer monitor.StopAnswer
 	failure := s.ask(announced, control.Hold, monitor.PathStop, &answer)
 	if timeout.Stop() && failure == nil && !answer.MustWait() {
+		if answer.Why != "" {
+			s.app.Screen.Notef("ashlar: warning: %s restarts although the cluster needs it, because waiting cannot help: %s", s.unit, answer.Why)
+		}
 		return nil
 	}
 	withdraw()

@@ -17,9 +17,9 @@ import (
 // maxDials bounds the connections that are being opened at once.
 const maxDials = 64
 
-// FindMissingServer stands in for the leader's answer to `ashlar service` while this server or the leader runs a release
-// before 0.9. It judges nothing: it names any other server of this one's kind that does not work, or returns "". It dials
-// them, because the leader may not have noticed yet.
+// FindMissingServer stands in for the leader's answer while this server or the leader runs a release before 0.9. It judges
+// nothing: it names any other server of this one's kind that does not work, or returns "". It dials them, because the
+// leader may not have noticed yet.
 func (f Facts) FindMissingServer(ctx context.Context, timeout time.Duration) string {
 	member, node := f.FindOwnServer()
 	voters := filter(f.Status.GetMembers(), func(m *pb.MetaMember) bool {
