@@ -84,6 +84,8 @@ type App struct {
 	connectTimeout time.Duration
 	level          slog.LevelVar
 	waiting        sync.Once
+	// hasGivenTimeout is set if a flag, a variable or the configuration file has set connectTimeout.
+	hasGivenTimeout bool
 	// login is the path of the stored client certificate that this command uses, or "".
 	login             string
 	hasGivenEndpoints bool
@@ -114,7 +116,7 @@ func (a *App) BindFlags(root *cobra.Command) {
 	f.StringVar(&a.config, "config", "", "configuration `file` (default: ashlar/config.yaml in the user's configuration folder, if it exists)")
 	f.StringVar(&a.logLevel, "log-level", "", "minimum `level` of a server's log: debug, info, warn or error (default info; warn for dev, demo and bench)")
 	f.StringVar(&a.logFormat, "log-format", "text", "`format` of a server's log: text or json")
-	f.DurationVar(&a.connectTimeout, "connect-timeout", defaultConnectTimeout, "connection timeout: the `time` to wait for a metaserver to respond")
+	f.DurationVar(&a.connectTimeout, "connect-timeout", defaultConnectTimeout, "connection timeout: the `time` to wait for a metaserver to respond; the default grows with distance")
 	f.StringVar(&a.zone, "client-zone", "", "`name` of the zone of this machine; copies in that zone are read first")
 	f.BoolVar(&a.noProgress, "no-progress", false, "show no progress bars")
 }
@@ -133,6 +135,7 @@ func (a *App) ApplySettings(cmd *cobra.Command) error {
 		return err
 	}
 	a.Screen.JSON = a.output == "json"
+	a.hasGivenTimeout = config.IsGiven(cmd, "connect-timeout")
 	a.useLogin(cmd)
 	if a.Environ != nil {
 		config.WarnOfMistyped(cmd.Root(), a.Environ(), places.Warn)
@@ -239,7 +242,7 @@ func (a *App) OpenClient(ctx context.Context) (*client.Client, error) {
 
 // limitOpening applies --connect-timeout. Its default allows for distant metaservers.
 func (a *App) limitOpening(ctx context.Context, endpoints []string) (context.Context, context.CancelFunc) {
-	if a.connectTimeout != defaultConnectTimeout {
+	if a.hasGivenTimeout {
 		return context.WithTimeout(ctx, a.connectTimeout)
 	}
 	return pathcheck.WithTimeout(ctx, a.connectTimeout, pathcheck.RoundTripsOfRequest, endpoints...)

@@ -108,6 +108,15 @@ func TestOpenGivesUpOnSilence(t *testing.T) {
 	}
 }
 
+func TestAGivenConnectTimeoutIsExact(t *testing.T) {
+	a, _ := newApp(t, "--connect-timeout", defaultConnectTimeout.String())
+	ctx, cancel := a.limitOpening(t.Context(), nil)
+	defer cancel()
+	if _, isFixed := ctx.Deadline(); !isFixed {
+		t.Error("the timeout may grow")
+	}
+}
+
 // TestWaitingIsExplained: the reason says what has happened to the metaservers, in words that fit the user, who has
 // canceled nothing.
 func TestWaitingIsExplained(t *testing.T) {
