@@ -106,11 +106,8 @@ func (s *Server) askHighestGeneration(ctx context.Context) (highest uint32) {
 		return 0
 	}
 	own, answers := s.generation(), 0
-	ask := func(ctx context.Context, addr string) (*pb.BlockserverStatus, error) {
-		return askStatus(ctx, s.pinger, addr)
-	}
 	places := addressesOf(nodes)
-	askAll(ctx, places[:min(len(places), mostAsked)], ask, func(_ string, st *pb.BlockserverStatus, err error) bool {
+	askAll(ctx, places[:min(len(places), mostAsked)], s.askNode, func(_ string, st *pb.BlockserverStatus, err error) bool {
 		if err != nil {
 			return false
 		}

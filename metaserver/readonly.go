@@ -163,11 +163,8 @@ func (s *Server) checkHasAllWrites(ctx context.Context) (generation uint32, err 
 	}
 	var met protocol.Version
 	heard := false
-	ask := func(ctx context.Context, addr string) (*pb.BlockserverStatus, error) {
-		return askStatus(ctx, s.pinger, addr)
-	}
 	places := addressesOf(nodes)
-	askAll(ctx, places[:min(len(places), mostAsked)], ask, func(_ string, st *pb.BlockserverStatus, err error) bool {
+	askAll(ctx, places[:min(len(places), mostAsked)], s.askNode, func(_ string, st *pb.BlockserverStatus, err error) bool {
 		met = met.Max(pbversion.From(st.GetHighestSeen()))
 		heard = heard || err == nil
 		return false

@@ -66,7 +66,11 @@ type Server struct {
 	joined     chan struct{}
 	duplicates chan *link.Duplicate
 
-	// stop ends the background work, and background waits for it.
+	// connecting has the addresses for which connectForNextPing is under way.
+	connecting sync.Map
+
+	// stop ends life, and with it the background work. background waits for that.
+	life       context.Context
 	stop       context.CancelFunc
 	background sync.WaitGroup
 
@@ -225,7 +229,7 @@ func (s *Server) openReplica() error {
 // startBackground starts everything that runs in the background.
 func (s *Server) startBackground() {
 	ctx, stop := context.WithCancel(context.Background())
-	s.stop = stop
+	s.life, s.stop = ctx, stop
 	open := func() {
 		if s.cfg.trust != nil {
 			s.learnRevoked(ctx) // before anybody can connect

@@ -12,6 +12,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/internal/disk/device"
+	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/internal/network/relay"
 	"github.com/ashlar/ashlar/metaserver/api"
@@ -25,6 +26,9 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
+// firstRequestTimeout allows for the handshakes of TCP and TLS, each of which may take as long as a ping.
+const firstRequestTimeout = 3 * dispatch.DefaultPingTimeout
+
 // wire creates the API servers and the background work dispatcher on top of the open Raft replica.
 func (s *Server) wire() {
 	s.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -32,7 +36,7 @@ func (s *Server) wire() {
 	s.relays = relay.NewPaths(func(string) []string { return s.otherMembers() }, s.cfg.Logger)
 	s.pinger = rpc.NewClient(rpc.ClientConfig{
 		Cluster: s.identity.Cluster, MaxConnsPerHost: 2, MaxAnswer: 64 << 10,
-		Timeout: dispatch.DefaultPingTimeout, Trust: s.cfg.trust, Servers: trust.Block | trust.Meta, Relays: s.relays,
+		Timeout: firstRequestTimeout, Trust: s.cfg.trust, Servers: trust.Block | trust.Meta, Relays: s.relays,
 	})
 	s.peerFlags = s.newPeerFlags()
 	s.nodes.client = rpc.NewClient(rpc.ClientConfig{
@@ -78,10 +82,8 @@ func (s *Server) wire() {
 	}
 	s.api = api.New(api.Config{
 		Authority: own, Joins: &s.joins, HasSent: s.nodes.hasSent, ResolveLinks: s.dispatcher.ResolveLinks, SharedDisk: s.askSharedDisk,
-		AskNode: func(ctx context.Context, addr string) (*pb.BlockserverStatus, error) {
-			return askStatus(ctx, s.pinger, addr)
-		},
-		Log: clientLog{s.replica, s}, WhyReadOnly: s.WhyReadOnly, Group: s.group, Self: s.ID(), Observed: s.dispatcher.Observed,
+		AskNode: s.askNode,
+		Log:     clientLog{s.replica, s}, WhyReadOnly: s.WhyReadOnly, Group: s.group, Self: s.ID(), Observed: s.dispatcher.Observed,
 		Ended: s.dispatcher.WakeLoops, AwaitUnreference: s.dispatcher.AwaitUnreference, Work: s.dispatcher, Members: admin.NewMembership(ports),
 		ProposeInBreakGlassMode: s.replica.ProposeInBreakGlassMode, ViewAsFollower: s.replica.ViewAsFollower,
 		Sealer: s.secrets.Sealer, Open: s.cfg.trust == nil || s.cfg.Insecure, RequireKeys: s.cfg.RequireKeys, MinIOAccess: s.cfg.MinIOAccess,
@@ -209,11 +211,33 @@ func (s *Server) askMember(ctx context.Context, addr string) (*pb.MemberListAnsw
 
 // ping asks a blockserver for its status.
 func (s *Server) ping(ctx context.Context, addr string) (*pb.BlockserverStatus, error) {
-	st, err := askStatus(ctx, s.pinger, addr)
+	st, err := s.askNode(ctx, addr)
+	if advice.ReasonOf(err) == pb.Link_TIMEOUT {
+		s.connectForNextPing(addr)
+	}
 	if err == nil && st.GetHighestSeen().GetGeneration() > s.generation() {
 		s.reportLaterGeneration(ctx, addr, st.GetHighestSeen())
 	}
 	return st, err
+}
+
+// connectForNextPing leaves an idle connection to addr. On a long link, the handshakes use up the timeout of a ping, which
+// then closes its connection, so no ping would ever succeed.
+func (s *Server) connectForNextPing(addr string) {
+	if _, isUnderWay := s.connecting.LoadOrStore(addr, nil); isUnderWay {
+		return
+	}
+	go func() {
+		defer s.connecting.Delete(addr)
+		_, _ = askStatus(s.life, s.pinger, addr) // The next ping judges the node.
+	}()
+}
+
+// askNode asks a blockserver for its status, within the timeout of a ping.
+func (s *Server) askNode(ctx context.Context, addr string) (*pb.BlockserverStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, dispatch.DefaultPingTimeout)
+	defer cancel()
+	return askStatus(ctx, s.pinger, addr)
 }
 
 func (s *Server) tellFirstLock(ctx context.Context, addr string, first *pb.Version) error {

@@ -12,8 +12,12 @@ import (
 	"github.com/ashlar/ashlar/integration/wait"
 )
 
-// tooLongRoundTrip is more than the servers of a cluster may have between them.
-const tooLongRoundTrip = 1200 * time.Millisecond
+const (
+	// With longRoundTrip, the first request on a connection takes more than the timeout of a ping.
+	longRoundTrip = 400 * time.Millisecond
+	// tooLongRoundTrip is more than the servers of a cluster may have between them.
+	tooLongRoundTrip = 1200 * time.Millisecond
+)
 
 // awaitDoctor runs doctor on all these machines until it prints a text. Meanwhile, it must blame nothing untested.
 func awaitDoctor(t *testing.T, text string, on ...*server.Machine) {
@@ -50,6 +54,7 @@ func (b *bed) listMetaservers() (all []*server.Machine) {
 func TestDoctorTakesDistanceForNoFault(t *testing.T) {
 	inEachDeployment(t, func(t *testing.T, deploy deployment) {
 		b := newBed(t)
+		b.setRoundTrip(longRoundTrip)
 		b.startCluster(deploy, ashlar)
 		traveler := server.NewMachine(t, ashlar, b.addMachine("laptop", "abroad"))
 		token := strings.TrimSpace(b.operator.Run("token", "create", "--role", "admin"))
@@ -59,8 +64,7 @@ func TestDoctorTakesDistanceForNoFault(t *testing.T) {
 		awaitDoctor(t, "All is well", traveler)
 		traveler.AwaitSuccess("status")
 
-		b.moveAway("abroad", 400*time.Millisecond)
-		b.setRoundTrip(400 * time.Millisecond)
+		b.moveAway("abroad", longRoundTrip)
 		awaitDoctor(t, "All is well", append(b.listMetaservers(), traveler)...)
 
 		b.setRoundTrip(tooLongRoundTrip)

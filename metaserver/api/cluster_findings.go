@@ -24,10 +24,11 @@ const (
 	clocksFor = time.Minute
 	// wrongClocksFor applies instead while a clock is off, so that the finding ends soon after the clock is set.
 	wrongClocksFor = 5 * time.Second
-	// clockTimeout bounds one response. clocksAtOnce bounds how many servers are asked at the
-	// same time.
-	clockTimeout = time.Second
+	// clocksAtOnce bounds how many servers are asked at the same time.
 	clocksAtOnce = 32
+	// questionTimeout bounds a question to another server. That may need a new connection, and so three round trips.
+	// The findings ask all their questions at once, and wait no longer than for the last copies.
+	questionTimeout = lastCopiesTimeout
 	// lastCopiesTimeout bounds the wait for copies that clients are writing. Busy hard disks take more than a second.
 	// A scrape waits four seconds for the findings, and a diagnosis five.
 	lastCopiesTimeout = 2500 * time.Millisecond
@@ -89,9 +90,6 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, maxAge ti
 	}
 	a.refusedParity.addTo(status)
 	facts := findings.Facts{Status: status, Nodes: nodes.GetNodes(), Now: a.cfg.Now()}
-	if asksServers {
-		facts.Clocks = a.clocks.compare(ctx, a.cfg, status)
-	}
 	group := a.cfg.Group()
 	facts.Syncs, facts.HandedOver, facts.Returned = group.Syncs, group.HandedOver, group.Returned
 	facts.Refused, facts.WithoutRoom = group.Refused, group.WithoutRoom
@@ -231,10 +229,11 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, maxAge ti
 	}
 	var asking sync.WaitGroup
 	if asksServers {
+		asking.Go(func() { facts.Clocks = a.clocks.compare(ctx, a.cfg, status) })
 		asking.Go(func() { facts.Repairs = a.collectRepairs(ctx, status.GetMembers()) })
 		asking.Go(func() { facts.Releases = a.listReleases(ctx, status) })
 		asking.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, clockTimeout)
+			ctx, cancel := context.WithTimeout(ctx, questionTimeout)
 			defer cancel()
 			facts.AccessFlags = a.cfg.PeerFlags.Survey(ctx)
 		})
@@ -366,10 +365,10 @@ func (c *clocks) compare(ctx context.Context, cfg Config, s *pb.ClusterStatus) [
 	if cfg.Clock == nil {
 		return nil
 	}
-	sources := clockSources(cfg.Self, s)
+	sources, arrived := clockSources(cfg.Self, s), time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if slices.Equal(sources, c.asked) && time.Now().Before(c.until) {
+	if slices.Equal(sources, c.asked) && arrived.Before(c.until) {
 		return c.known
 	}
 	var known []findings.Clock
@@ -385,7 +384,7 @@ func (c *clocks) compare(ctx context.Context, cfg Config, s *pb.ClusterStatus) [
 		slots <- struct{}{}
 		asking.Go(func() {
 			defer func() { <-slots }()
-			one, cancel := context.WithTimeout(ctx, clockTimeout)
+			one, cancel := context.WithTimeout(ctx, questionTimeout)
 			defer cancel()
 			told, device, err := cfg.Clock(one, source.role, source.addr)
 			if err != nil {
@@ -400,7 +399,8 @@ func (c *clocks) compare(ctx context.Context, cfg Config, s *pb.ClusterStatus) [
 		})
 	}
 	asking.Wait()
-	c.known, c.asked, c.until = known, sources, time.Time{}
+	// Those who have waited for this measurement share it, even if a server has not responded.
+	c.known, c.asked, c.until = known, sources, time.Now()
 	// With half the limit, no two of the other clocks can differ by more than all of it.
 	isOff := func(c findings.Clock) bool { return c.Ahead.Abs() > findings.MaxClockDifference/2 }
 	switch {

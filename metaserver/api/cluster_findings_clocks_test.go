@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -30,6 +31,21 @@ func TestOnlyWrongClocksAreSoonComparedAgain(t *testing.T) {
 			if got := c.compare(t.Context(), cfg, status)[1].Ahead; got != step.want {
 				t.Errorf("%s: it is %v ahead, want %v", step.what, got, step.want)
 			}
+		}
+	})
+}
+
+func TestTheClockOfADistantServerIsCompared(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const roundTrip = 400 * time.Millisecond
+		status := &pb.ClusterStatus{Members: []*pb.MetaMember{{Id: "self"}, {Id: "other", ClientAddress: "other:1"}}}
+		cfg := Config{Self: "self", Now: time.Now}
+		cfg.Clock = func(ctx context.Context, _ Role, _ string) (time.Time, uint64, error) {
+			sleep.For(ctx, 3*roundTrip) // TCP, TLS and the request
+			return time.Now().Add(time.Hour), 0, ctx.Err()
+		}
+		if got := new(clocks).compare(t.Context(), cfg, status); len(got) != 2 || got[1].Ahead != time.Hour {
+			t.Errorf("got %v", got)
 		}
 	})
 }

@@ -16,7 +16,7 @@ func (a *API) listReleases(ctx context.Context, status *pb.ClusterStatus) map[st
 	if a.cfg.Release == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, clockTimeout)
+	ctx, cancel := context.WithTimeout(ctx, questionTimeout)
 	defer cancel()
 	told := make([]*string, len(status.GetMembers()))
 	var asking sync.WaitGroup

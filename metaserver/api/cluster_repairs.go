@@ -12,7 +12,7 @@ func (a *API) collectRepairs(ctx context.Context, members []*pb.MetaMember) map[
 	if a.cfg.Repairs == nil || !isOperator(ctx) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, clockTimeout)
+	ctx, cancel := context.WithTimeout(ctx, questionTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var asking sync.WaitGroup

@@ -12,7 +12,7 @@ func (a *API) addSharedDisks(ctx context.Context, q *pb.MemberListRequest, membe
 	if !q.GetWithDisks() || a.cfg.SharedDisk == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, clockTimeout)
+	ctx, cancel := context.WithTimeout(ctx, questionTimeout)
 	defer cancel()
 	var asking sync.WaitGroup
 	for _, m := range members {

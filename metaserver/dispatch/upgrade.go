@@ -17,8 +17,12 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// surveyAtOnce bounds how many servers are asked for their feature level at the same time.
-const surveyAtOnce = 64
+const (
+	// surveyAtOnce bounds how many servers are asked for their feature level at the same time.
+	surveyAtOnce = 64
+	// surveyTimeout allows for the two handshakes of a new connection to a distant metaserver.
+	surveyTimeout = 3 * DefaultPingTimeout
+)
 
 // upgradeView is what the leader reads to decide about the upgrade.
 type upgradeView struct {
@@ -51,7 +55,7 @@ func (l *leading) surveyServers(ctx context.Context, v upgradeView,
 	asking.SetLimit(surveyAtOnce)
 	ask := func(server string, call func(context.Context) (uint32, bool)) {
 		asking.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, DefaultPingTimeout)
+			ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 			defer cancel()
 			level, responds := call(ctx)
 			mu.Lock()

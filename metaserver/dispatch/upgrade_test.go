@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/internal/cluster/release"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -54,12 +55,16 @@ func (b *upgradeBed) announce(id string, level uint32) {
 	}}}})
 }
 
-func (b *upgradeBed) supportedLevel(_ context.Context, _, addr string) (uint32, error) {
+func (b *upgradeBed) supportedLevel(ctx context.Context, _, addr string) (uint32, error) {
 	switch trouble, _ := b.trouble.Load(addr); trouble {
 	case "old":
 		return 0, nil
 	case "down":
 		return 0, protocol.Errorf(protocol.Unavailable, "down")
+	case "distant":
+		if !sleep.For(ctx, 3*400*time.Millisecond) {
+			return 0, ctx.Err()
+		}
 	}
 	return release.FeatureLevel, nil
 }
@@ -199,6 +204,16 @@ func TestFinalization(t *testing.T) {
 			if row, err := state.ClusterRow(b.rows.View()); err != nil || row.GetCounters().GetObjects() != 0 {
 				t.Fatalf("the record is left: %v, %v", row.GetCounters(), err)
 			}
+		})
+	})
+	t.Run("waits for the handshakes of a distant metaserver", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			b := newUpgradeBed(t)
+			b.trouble.Store("b:1", "distant")
+			b.mustApply(b.plan(pb.Upgrade_FINALIZING))
+			b.announce("a", state.FeatureLevel)
+			b.announce("b", state.FeatureLevel)
+			b.expectAfter(time.Hour, pb.Upgrade_FINALIZED)
 		})
 	})
 	t.Run("keeps the hold of release 0.6", func(t *testing.T) {
