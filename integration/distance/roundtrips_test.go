@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
@@ -135,8 +134,8 @@ func (m *meter) count(c counted) float64 {
 	return float64(time.Since(began)) / float64(countedRoundTrip)
 }
 
-// holdCount tries a kind of request at all sites at once, each time after a pause, until it has been quick enough at each.
-// Load only makes a request slower, so the quickest one counts.
+// holdCount tries a kind of request at all sites, each time after a pause, until it has been quick enough at each. Load only
+// makes a request slower, so the quickest one counts. The sites take turns, because a commit waits for the one before it.
 func holdCount(t *testing.T, meters []*meter, c counted, pause time.Duration) {
 	limit := float64(c.most) + slack
 	least := make([]float64, len(meters))
@@ -146,13 +145,11 @@ func holdCount(t *testing.T, meters []*meter, c counted, pause time.Duration) {
 	holds := wait.For(func() bool {
 		began := time.Now()
 		wait.Until(t, "the pause ends", func() bool { return time.Since(began) >= pause })
-		var counting sync.WaitGroup
 		for i, m := range meters {
 			if least[i] > limit {
-				counting.Go(func() { least[i] = min(least[i], m.count(c)) })
+				least[i] = min(least[i], m.count(c))
 			}
 		}
-		counting.Wait()
 		return slices.Max(least) <= limit
 	})
 	report := t.Logf
@@ -179,7 +176,7 @@ func TestRoundTrips(t *testing.T) {
 		for _, c := range allCounted {
 			holdCount(t, meters, c, 0)
 		}
-		// The first write after a rest takes one round trip more.
+		// The first write after a rest takes one round trip more, because it reads the row of its bucket again.
 		firstPut := counted{smallPut.name, smallPut.most + 1, smallPut.prepare}
 		for _, c := range []counted{head, listing, firstPut} {
 			holdCount(t, meters, c, rest)
