@@ -9,7 +9,8 @@ import (
 // ballast is a file that reserves disk space, because other programs may fill the disk. The file is deleted when a
 // client's delete needs the space, or when a write finds the disk full; that write is retried. It is not deleted earlier,
 // because the other program would take the space. So a metaserver survives a full disk, starts on one, and can still
-// delete. The holds of running reads may use half of the file. It is recreated once there is enough free space.
+// delete. The holds of running reads, and the marks of a move from MinIO, may use half of the file. It is recreated once
+// there is enough free space.
 type ballast struct{ path string }
 
 const (
@@ -47,8 +48,8 @@ func (r *Replica) findWorkingSpace(useBallast bool) bool {
 	}
 }
 
-// findSpaceForHold reports whether a disk that counts as full can still take the hold of a read. If useBallast is set, it
-// releases the first half of the ballast when that is necessary.
+// findSpaceForHold reports whether a disk that counts as full can still take the hold of a read, or a mark. If useBallast
+// is set, it releases the first half of the ballast when that is necessary.
 func (r *Replica) findSpaceForHold(useBallast bool) bool {
 	s, err := r.cfg.space(r.cfg.Dir)
 	switch {

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/backup/importrecord"
+	"github.com/ashlar/ashlar/internal/minio/movemark"
 	"github.com/ashlar/ashlar/internal/security/securerandom"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -18,7 +20,15 @@ func holdCommand(version *pb.Version) *record.Command {
 	return &record.Command{Body: &record.Command_Hold{Hold: q}}
 }
 
-// TestHoldsOfReadsYieldOnlyToDeletes: a read gets its hold on a full disk, but never the space that deletes need.
+// moveCommand stores one of the objects of a move from MinIO.
+func moveCommand(name string) *record.Command {
+	cmd := putCommand(name, "")
+	cmd.GetCommit().Bucket = protocol.GatewayBucket
+	return cmd
+}
+
+// TestHoldsOfReadsYieldOnlyToDeletes: a read gets its hold on a full disk, and a move its mark, but never the space that deletes
+// and freeing need.
 func TestHoldsOfReadsYieldOnlyToDeletes(t *testing.T) {
 	t.Parallel()
 	var d disks
@@ -43,6 +53,12 @@ func TestHoldsOfReadsYieldOnlyToDeletes(t *testing.T) {
 		}
 		if _, err := m.Propose(testContext(t), holdCommand(nil)); protocol.KindOf(err) != protocol.Full {
 			t.Errorf("the hold of a put %s: %v", c.name, err)
+		}
+		if _, err := m.Propose(testContext(t), moveCommand(movemark.MarkPrefix+"a")); (err == nil) != c.acceptsReads {
+			t.Errorf("the mark of a move %s: %v", c.name, err)
+		}
+		if _, err := m.Propose(testContext(t), moveCommand(importrecord.MoveObject)); err != nil {
+			t.Errorf("the record of a move %s: %v", c.name, err)
 		}
 		if _, err := m.Propose(testContext(t), deleteCommand("film")); err != nil {
 			t.Errorf("a delete %s: %v", c.name, err)

@@ -379,6 +379,12 @@ func isRecordOfMove(cmd *record.Command) bool {
 	return c.GetBucket() == protocol.GatewayBucket && strings.HasPrefix(c.GetName(), movemark.RecordPrefix)
 }
 
+// isMarkOfMove reports whether a command notes a client's delete during a move from MinIO. That frees nothing, so it must leave
+// space for the record that lets freeing begin.
+func isMarkOfMove(cmd *record.Command) bool {
+	return isRecordOfMove(cmd) && strings.HasPrefix(cmd.GetCommit().GetName(), movemark.MarkPrefix)
+}
+
 // isHoldOfRead reports whether a command protects a running read from garbage collection. A full disk must accept it,
 // because it also ends the grace period. Such holds expire, and protocol.MaxHolds bounds their space.
 func isHoldOfRead(cmd *record.Command) bool { return cmd.GetHold().GetVersion() != nil }
@@ -404,7 +410,7 @@ func (r *Replica) checkRoom(cmd *record.Command) error {
 		return protocol.Errorf(protocol.Full, "%s; %s", now.refused, giveWay)
 	case now.own.Level != link.None:
 		return nil
-	case isHoldOfRead(cmd):
+	case isHoldOfRead(cmd), isMarkOfMove(cmd):
 		if r.findSpaceForHold(now.needed) {
 			return nil
 		}

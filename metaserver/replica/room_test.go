@@ -134,9 +134,7 @@ func TestDeletesWhileAllDisksAreFull(t *testing.T) {
 		wait.Until(t, m.name+" knows that it is needed", func() bool { return m.watcher.room.now.Load().needed })
 	}
 	g.awaitFull(g.leader())
-	mark := putCommand(movemark.RecordPrefix+"marks/a", "")
-	mark.GetCommit().Bucket = protocol.GatewayBucket
-	if _, err := g.leader().Propose(testContext(t), mark); err != nil {
+	if _, err := g.leader().Propose(testContext(t), moveCommand(movemark.MarkPrefix+"a")); err != nil {
 		t.Errorf("a delete during a move from MinIO: %v", err)
 	}
 	for range 3 {
