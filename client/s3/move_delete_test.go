@@ -74,6 +74,20 @@ func TestDeleteAfterAWholeCopyReachesIt(t *testing.T) {
 	b.must(404, "GET", "/versioned/a", "")
 }
 
+// The request's own look at MinIO's files may have failed, so the lock must be found under the lock of the name.
+func TestNoMarkDeletesALockedVersion(t *testing.T) {
+	b := newMoveBed(t, func(*moveBed) {})
+	for _, name := range []string{"default", "held", "strict"} {
+		ids := b.listIDs("locked", "prefix="+name)
+		if done, err := b.move.Delete(t.Context(), "locked", client.Deletion{Name: name, VersionID: ids[0]}, false); done != nil || err != nil {
+			t.Errorf("the delete of %s is not left to the metaservers: %+v, %v", name, done, err)
+		}
+		b.must(204, "DELETE", "/locked/"+name, "")
+		b.must(403, "DELETE", "/locked/"+name+"?versionId="+ids[0], "")
+		b.must(200, "GET", "/locked/"+name+"?versionId="+ids[0], "")
+	}
+}
+
 // copyBucket leaves the cursor where it is.
 func (b *moveBed) copyBucket(bucket string) {
 	b.succeed(s3.Import{Client: b.c, Move: b.move}.Run(b.t.Context(), s3.ImportPlace{Bucket: bucket}))

@@ -9,6 +9,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/minio/miniopolicy"
 	"github.com/ashlar/ashlar/internal/minio/movemark"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 )
 
@@ -26,7 +27,18 @@ func (q *request) takeName(ctx context.Context, bucket, name, id string) error {
 // copyAndTake is needed for Ashlar's names too: it waits for their imports, and makes their marks final.
 func (q *request) copyAndTake(ctx context.Context, bucket, name string) error {
 	move := q.gateway.cfg.Move
-	return explainUnreadable(move.Take(ctx, bucket, name, nameCopier(move, bucket)))
+	return explainUncopied(move.Take(ctx, bucket, name, nameCopier(move, bucket)))
+}
+
+// explainUncopied names the way out of a lack of space, because the usual one, to delete objects, gains none during a move.
+func explainUncopied(err error) error {
+	if err == nil || protocol.KindOf(err) != protocol.Full {
+		return explainUnreadable(err)
+	}
+	return protocol.Errorf(protocol.Full, "%w", &protocol.Obstacle{
+		Why:  "this request needs a copy of an object that is still in MinIO's files, and the cluster has no space for it",
+		Next: "add space, or free MinIO's files with the choice that `ashlar minio move` prints", Lasting: true, Err: err,
+	})
 }
 
 // takeTarget is takeName for the object of the request.
@@ -125,7 +137,7 @@ func (q *request) takeDeleted(ctx context.Context, d client.Deletion, hasConditi
 		} else if skips {
 			return nil, explainUnreadable(q.gateway.cfg.Move.Adopt(ctx, q.bucket, d.Name))
 		}
-		if done, err := q.deleteByMark(ctx, d, found); done != nil || err != nil {
+		if done, err := q.deleteByMark(ctx, d); done != nil || err != nil {
 			return done, explainUnreadable(err)
 		}
 	}
@@ -133,16 +145,10 @@ func (q *request) takeDeleted(ctx context.Context, d client.Deletion, hasConditi
 }
 
 // deleteByMark returns nil if the metaservers must delete, because they keep the object, send an event, or judge a lock.
-func (q *request) deleteByMark(ctx context.Context, d client.Deletion, found *unmovedVersion) (*client.Deleted, error) {
+func (q *request) deleteByMark(ctx context.Context, d client.Deletion) (*client.Deleted, error) {
 	row, err := q.findCurrentRow(ctx)
-	if err != nil {
+	if err != nil || !hasVersioning(row) || row.TrashKeep > 0 || row.FeedKeep > 0 {
 		return nil, err
-	}
-	header := found.stored.Header
-	hasLock := header.Get("X-Amz-Object-Lock-Mode") != "" || header.Get("X-Amz-Object-Lock-Legal-Hold") == "ON"
-	mayBeLocked := hasLock && d.VersionID != ""
-	if !hasVersioning(row) || row.TrashKeep > 0 || row.FeedKeep > 0 || mayBeLocked {
-		return nil, nil
 	}
 	return q.gateway.cfg.Move.Delete(ctx, q.bucket, d, row.Versioning != client.VersioningEnabled)
 }

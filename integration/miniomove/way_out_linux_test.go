@@ -44,6 +44,9 @@ func TestFreeOnTheWayFromAFullDisk(t *testing.T) {
 	w.startBlocked("not enough free space")
 	w.expectStatus(http.StatusOK, "PUT /store/0009")
 	w.fillUp()
+	if got := w.try(w.endpoint, http.MethodPut, "/versioned/zz", nil); !bytes.Contains(got.Body, []byte("ashlar minio move")) {
+		t.Errorf("a change that needs a copy gets %d %s, which names no way out", got.Status, got.Body)
+	}
 	oldest := w.listVersions(w.endpoint, "versioned", "zz")[1].find("VersionId")
 	w.expectStatus(http.StatusNoContent, "DELETE /store/0008", "DELETE /versioned/zz?versionId="+oldest, "DELETE /versioned/zz",
 		"DELETE /waste/a", "DELETE /waste", "DELETE /plain/probe")

@@ -150,15 +150,22 @@ func (m *Move) Delete(ctx context.Context, bucket string, wanted client.Deletion
 	}
 	done := &client.Deleted{VersionID: d.ID, DeleteMarker: wanted.VersionID == ""}
 	at := slices.IndexFunc(original.Versions, func(v miniofolder.Version) bool { return v.ID == d.ID })
-	if at >= 0 {
+	switch {
+	case at >= 0 && mayBeLocked(original.Versions[at]): // Only the metaservers judge a lock.
+		return nil, nil
+	case at >= 0:
 		done.DeleteMarker = done.DeleteMarker || original.Versions[at].Marker
-	} else if wanted.VersionID != "" {
+	case wanted.VersionID != "":
 		return &client.Deleted{Err: client.ErrNotFound}, nil
 	}
 	if err := m.storeDeletion(ctx, b, wanted.Name, d); err != nil {
 		return nil, err
 	}
 	return done, m.finishDeletion(ctx, b, original.Object.After(bucket, []miniofolder.Deletion{d.Deletion}), copies)
+}
+
+func mayBeLocked(v miniofolder.Version) bool {
+	return v.Header.Get("X-Amz-Object-Lock-Mode") != "" || v.Header.Get("X-Amz-Object-Lock-Legal-Hold") == "ON"
 }
 
 func (m *Move) mayMarkDeletions(ctx context.Context) bool {
