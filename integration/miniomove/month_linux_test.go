@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -167,8 +168,20 @@ func (m *month) runJobs() {
 			m.call(endpoint, http.MethodDelete, "/documents/"+v.find("Key")+"?versionId="+v.find("VersionId"), nil)
 		}
 	}
+	m.emptyTwinsTrash()
 	if m.endpoint != "" && m.readProgress().State == ended {
 		m.awaitExpiry()
+	}
+}
+
+// emptyTwinsTrash does what MinIO does every few minutes. Otherwise the deleted objects of the whole month fill its volume.
+func (m *month) emptyTwinsTrash() {
+	for _, folder := range m.twin.Folders {
+		deleted, err := filepath.Glob(filepath.Join(folder, ".minio.sys/tmp/.trash/*"))
+		must(m.t, err)
+		for _, path := range deleted {
+			_ = os.RemoveAll(path) // MinIO may be at work there.
+		}
 	}
 }
 
