@@ -72,8 +72,10 @@ func (q *request) identify(s *signature) error {
 	switch {
 	case err == nil:
 		q.keyID, q.key, q.actor = s.id, Key{Owner: q.ticket.owner}, q.ticket.actor
-		if q.ticket.isDueAtLeader.Swap(false) {
+		select {
+		case <-q.ticket.visitLeader:
 			*q.http = *q.http.WithContext(readproof.With(q.ctx(), nil))
+		default:
 		}
 	case protocol.KindOf(err) == protocol.Unsupported:
 		err = q.identifyWithoutTicket(s)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -85,8 +84,8 @@ type ticketOfKey struct {
 	// given is when the gateway requested the delegation token, and fresh is how long further requests may reuse it.
 	given time.Time
 	fresh time.Duration
-	// isDueAtLeader is set until one request has taken on to read at the leader.
-	isDueAtLeader atomic.Bool
+	// visitLeader, if it is not nil, has a token for the one request that reads at the leader.
+	visitLeader chan struct{}
 }
 
 // showToLeaderEvery is how often one request of each key reads at the leader, and not at the nearest voter. Only the
@@ -216,7 +215,8 @@ func (k *tickets) ask(ctx context.Context, s *signature, first access.Ticket) (*
 	}
 	if now.Sub(k.shownToLeader[s.id]) > showToLeaderEvery {
 		addBounded(k.shownToLeader, strings.Clone(s.id), now)
-		t.isDueAtLeader.Store(true)
+		t.visitLeader = make(chan struct{}, 1)
+		t.visitLeader <- struct{}{}
 	}
 	if left := ans.GetSessionLeftMs(); left > 0 { // The ticket outlasts its session, but only for requests that have begun.
 		t.fresh = min(keyMemory, time.Duration(left)*time.Millisecond)

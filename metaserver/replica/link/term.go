@@ -37,9 +37,9 @@ func (l *Layer) serveTerm(c *conn, role Role) {
 type TermConn struct {
 	c   *conn
 	seq uint64
-	// answer buffers the response being read, and got is how many of its bytes have arrived.
-	answer []byte
-	got    int
+	// answer buffers the response being read, which has size bytes, and got is how many of them have arrived.
+	answer    [leaderAnswerSize]byte
+	size, got int
 }
 
 // DialTerm opens a connection to member id on which its term can be asked. An empty addr
@@ -59,7 +59,7 @@ func (l *Layer) dialTerm(ctx context.Context, id, addr string, role Role, answer
 	if err != nil {
 		return nil, err
 	}
-	return &TermConn{c: c, answer: make([]byte, answerSize)}, nil
+	return &TermConn{c: c, size: answerSize}, nil
 }
 
 // Ask queries the member's Raft term. The response reflects the member's state after Ask was called. After an error,
@@ -128,15 +128,15 @@ func (t *TermConn) ReceiveNext(timeout time.Duration) (TermAnswer, error) {
 }
 
 func (t *TermConn) read() (seq uint64, a TermAnswer, err error) {
-	for t.got < len(t.answer) {
-		n, err := t.c.Read(t.answer[t.got:])
+	for t.got < t.size {
+		n, err := t.c.Read(t.answer[t.got:t.size])
 		t.got += n
-		if err != nil && t.got < len(t.answer) {
+		if err != nil && t.got < t.size {
 			return 0, a, err
 		}
 	}
 	t.got = 0
-	seq, a = parseTermAnswer(t.answer)
+	seq, a = parseTermAnswer(t.answer[:t.size])
 	return seq, a, nil
 }
 
