@@ -218,7 +218,7 @@ func checkRules(t *testing.T, lasts time.Duration, test map[string]any) {
 
 // Each kind of warning and critical finding has a cluster of its own here, and must raise one alert with its code.
 func TestEachFindingRaisesOneAlert(t *testing.T) {
-	tier.Need(t, tier.CI)
+	tier.Need(t, tier.Full)
 	t.Setenv("PATH", os.Getenv("ASHLAR_S3_CLIENTS")+":"+os.Getenv("PATH"))
 	tier.NeedProgram(t, "promtool")
 	var input, firing []map[string]any

@@ -98,7 +98,8 @@ func (t trackedTransport) send(id raft.ServerID, target raft.ServerAddress, req 
 		case <-t.r.ended:
 		}
 	}
-	req.Leader = nil // It repeats the header, for releases of raft that Ashlar has never used.
+	//lint:ignore SA1019 The field repeats the header, for releases of raft that Ashlar has never used.
+	req.Leader = nil
 	err := t.Transport.AppendEntries(id, target, req, resp)
 	t.r.followers.updateCalls(id, func(c *calls) {
 		if !isHeartbeat(req) {
