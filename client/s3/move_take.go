@@ -153,12 +153,13 @@ func (q *request) deleteByMark(ctx context.Context, d client.Deletion) (*client.
 	return q.gateway.cfg.Move.Delete(ctx, q.bucket, d, row.Versioning != client.VersioningEnabled)
 }
 
-// takeAllDeleted returns the objects whose names it has taken, and reports the outcome of each other one.
-func (q *request) takeAllDeleted(objects []wantedObject, report func(wantedObject, client.Deleted)) (taken []wantedObject) {
+// takeAllDeleted returns the objects whose names it has taken. outcomes has nil for these, and the outcome of each other
+// one.
+func (q *request) takeAllDeleted(objects []wantedObject) (taken []wantedObject, outcomes []*client.Deleted) {
+	outcomes = make([]*client.Deleted, len(objects))
 	if q.gateway.cfg.Move == nil {
-		return objects
+		return objects, outcomes
 	}
-	outcomes := make([]*client.Deleted, len(objects))
 	var takes errgroup.Group
 	takes.SetLimit(maxLookups)
 	for i, o := range objects {
@@ -176,13 +177,11 @@ func (q *request) takeAllDeleted(objects []wantedObject, report func(wantedObjec
 	}
 	_ = takes.Wait() // Each name has its own outcome.
 	for i, o := range objects {
-		if outcomes[i] != nil {
-			report(o, *outcomes[i])
-		} else {
+		if outcomes[i] == nil {
 			taken = append(taken, o)
 		}
 	}
-	return taken
+	return taken, outcomes
 }
 
 // deleteMovingBucket is for a deletion that the metaservers have refused. An empty bucket does not wait for the move's cursor.

@@ -238,16 +238,17 @@ func (q *request) deleteObjects() error {
 	if err := q.beginDeletes(names); err != nil {
 		return err
 	}
-	report := func(o wantedObject, done client.Deleted) {
-		if done.Err != nil && !errors.Is(done.Err, client.ErrNotFound) {
+	taken, outcomes := q.takeAllDeleted(allowed)
+	ofTaken := q.deleteInBatches(taken)
+	for i, done := range outcomes {
+		if done == nil {
+			done, ofTaken = &ofTaken[0], ofTaken[1:]
+		}
+		if o := allowed[i]; done.Err != nil && !errors.Is(done.Err, client.ErrNotFound) {
 			fail(o, done.Err)
 		} else if !wanted.Quiet {
-			out.Deleted = append(out.Deleted, describeDeleted(o, done))
+			out.Deleted = append(out.Deleted, describeDeleted(o, *done))
 		}
-	}
-	allowed = q.takeAllDeleted(allowed, report)
-	for i, done := range q.deleteInBatches(allowed) {
-		report(allowed[i], done)
 	}
 	if err := q.forgetObjects(names...); err != nil {
 		return err
