@@ -314,7 +314,7 @@ func (g *Gateway) deleteListedParts(ctx context.Context, parts []client.Object) 
 const idTime = 6
 
 func (g *Gateway) newUploadID(ctx context.Context) (string, error) {
-	// A leader that has just been replaced is only seconds behind, so it need not prove that it leads.
+	// To save a round trip, the leader does not prove that it leads. So the time can be too early (isAbandoned).
 	status, err := g.client.Status(ctx, client.WithLevel(client.Stale))
 	if err == nil && !isFromLeader(status) {
 		status, err = g.client.Status(ctx)
@@ -342,8 +342,16 @@ func ageOf(id string, elapsedMs uint64) time.Duration {
 	return time.Duration(elapsedMs-min(begun, elapsedMs)) * time.Millisecond
 }
 
+// isAbandoned reports whether an upload is older than Config.KeepUploads. Its id can have the time of a leader that was
+// replaced during a long pause, so the date of its record must agree. A date in the future is ignored.
+func (g *Gateway) isAbandoned(id string, begun time.Time, elapsedMs uint64) bool {
+	byClock := g.cfg.Now().Sub(begun)
+	isRecent := 0 <= byClock && byClock < g.cfg.KeepUploads
+	return !isRecent && ageOf(id, elapsedMs) >= g.cfg.KeepUploads
+}
+
 // EndAbandonedUploads deletes multipart uploads older than Config.KeepUploads, and leftover parts of completed or
-// aborted ones. Age is measured by the cluster's elapsed-time counter, not by a wall clock. `ashlar s3` calls it every
+// aborted ones. Age is measured by the cluster's elapsed-time counter, so no wall clock shortens it. `ashlar s3` calls it every
 // hour, and several gateways may do so at once. It also deletes the tags, ACLs and part tables left by replaced or
 // deleted objects, and resumes interrupted migrations of bucket settings.
 func (g *Gateway) EndAbandonedUploads(ctx context.Context) (ended int, err error) {
@@ -371,7 +379,7 @@ func (g *Gateway) EndAbandonedUploads(ctx context.Context) (ended int, err error
 				return ended, err
 			}
 			id := e.Name[max(0, len(e.Name)-idLength):]
-			if ageOf(id, status.GetElapsedMs()) < g.cfg.KeepUploads {
+			if !g.isAbandoned(id, e.Modified, status.GetElapsedMs()) {
 				delete(ids, id)
 				continue
 			}

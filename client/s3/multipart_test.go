@@ -19,6 +19,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 const partSize = 5 << 20
@@ -360,13 +361,12 @@ func (w *world) elapsed() uint64 {
 }
 
 // testAbandonedUploads: old uploads end, and so do parts whose upload has ended. Others stay, even if the
-// clock of the gateway is a year ahead.
+// clock of the gateway is a year ahead. A clock that is a year behind keeps none.
 func testAbandonedUploads(t *testing.T, w *world) {
 	w.must(200, "PUT", "/abandoned", "")
-	end := func(keep time.Duration) {
+	end := func(keep time.Duration, now time.Time) {
 		t.Helper()
-		wrong := func() time.Time { return time.Now().AddDate(1, 0, 0) }
-		g, err := s3.New(s3.Config{Client: w.c, Keys: w.key, KeepUploads: keep, Now: wrong})
+		g, err := s3.New(s3.Config{Client: w.c, Keys: w.key, KeepUploads: keep, Now: func() time.Time { return now }})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -380,7 +380,7 @@ func testAbandonedUploads(t *testing.T, w *world) {
 	if _, err := w.c.Put(t.Context(), s3.StateBucket, orphan, strings.NewReader("x")); err != nil {
 		t.Fatal(err)
 	}
-	end(time.Hour)
+	end(time.Hour, time.Now().AddDate(1, 0, 0))
 	if _, err := w.c.Stat(t.Context(), s3.StateBucket, orphan); !errors.Is(err, client.ErrNotFound) {
 		t.Errorf("a part without an upload: %v", err)
 	}
@@ -389,7 +389,15 @@ func testAbandonedUploads(t *testing.T, w *world) {
 	for w.elapsed() == began {
 		w.must(200, "PUT", "/abandoned/other", "x") // time is counted with each change
 	}
-	end(time.Millisecond)
+	// The id of a new upload looks as old if a leader that was replaced has given its time.
+	for e, err := range w.c.List(t.Context(), s3.StateBucket, client.WithPrefix(protocol.MultipartPrefix+"abandoned/")) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		end(time.Millisecond, e.Modified)
+	}
+	w.must(200, "GET", "/abandoned/name?uploadId="+id, "")
+	end(time.Millisecond, time.Now().AddDate(-1, 0, 0))
 	if got := w.do("POST", "/abandoned/name?uploadId="+id, completion(part)); got.code() != "NoSuchUpload" {
 		t.Errorf("an old upload: %s", got.body)
 	}
