@@ -29,13 +29,17 @@ import (
 // firstRequestTimeout allows for the handshakes of TCP and TLS, each of which may take as long as a ping.
 const firstRequestTimeout = 3 * dispatch.DefaultPingTimeout
 
+// maxQuestions bounds the open requests to one server. A diagnosis makes four at once, and a scrape may too. Far away, one
+// that had to wait for a connection would time out.
+const maxQuestions = 8
+
 // wire creates the API servers and the background work dispatcher on top of the open Raft replica.
 func (s *Server) wire() {
 	s.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	s.admin = admin.NewTLSClient(s.identity.Cluster, s.cfg.trust)
 	s.relays = relay.NewPaths(func(string) []string { return s.otherMembers() }, s.cfg.Logger)
 	s.pinger = rpc.NewClient(rpc.ClientConfig{
-		Cluster: s.identity.Cluster, MaxConnsPerHost: 2, MaxAnswer: 64 << 10,
+		Cluster: s.identity.Cluster, MaxConnsPerHost: maxQuestions, MaxAnswer: 64 << 10,
 		Timeout: firstRequestTimeout, Trust: s.cfg.trust, Servers: trust.Block | trust.Meta, Relays: s.relays,
 	})
 	s.peerFlags = s.newPeerFlags()

@@ -26,9 +26,9 @@ const (
 	wrongClocksFor = 5 * time.Second
 	// clocksAtOnce bounds how many servers are asked at the same time.
 	clocksAtOnce = 32
-	// questionTimeout bounds a question to another server. That may need a new connection, and so three round trips.
-	// The findings ask all their questions at once, and wait no longer than for the last copies.
-	questionTimeout = lastCopiesTimeout
+	// questionTimeout bounds a question to another server. That may need a new connection, and so three round trips,
+	// each of less than a second. The findings ask all their questions at once.
+	questionTimeout = 3 * time.Second
 	// lastCopiesTimeout bounds the wait for copies that clients are writing. Busy hard disks take more than a second.
 	// A scrape waits four seconds for the findings, and a diagnosis five.
 	lastCopiesTimeout = 2500 * time.Millisecond

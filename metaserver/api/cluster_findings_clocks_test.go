@@ -37,7 +37,7 @@ func TestOnlyWrongClocksAreSoonComparedAgain(t *testing.T) {
 
 func TestTheClockOfADistantServerIsCompared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const roundTrip = 400 * time.Millisecond
+		const roundTrip = 990 * time.Millisecond
 		status := &pb.ClusterStatus{Members: []*pb.MetaMember{{Id: "self"}, {Id: "other", ClientAddress: "other:1"}}}
 		cfg := Config{Self: "self", Now: time.Now}
 		cfg.Clock = func(ctx context.Context, _ Role, _ string) (time.Time, uint64, error) {
