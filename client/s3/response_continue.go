@@ -62,10 +62,17 @@ func (q *request) keepUploading(content io.Reader) (kept io.Reader, stop func())
 	}
 	u := &keptUpload{q: q, isBotocore: isBotocore, source: content, done: make(chan struct{})}
 	var watching sync.WaitGroup
-	watching.Go(u.watch)
+	watching.Add(1)
+	// Most uploads end before the first check, and so need no goroutine.
+	first := time.AfterFunc(maxSilence, func() {
+		defer watching.Done()
+		u.watch()
+	})
 	return u, func() {
 		close(u.done)
-		watching.Wait()
+		if !first.Stop() {
+			watching.Wait()
+		}
 		for range u.ahead {
 			q.gateway.admission.giveBack(u.stepCharge())
 		}
@@ -99,27 +106,31 @@ func (u *keptUpload) readSource(p []byte) (n int, err error) {
 
 // watch ends a silence after once or twice maxSilence.
 func (u *keptUpload) watch() {
-	check := time.NewTicker(maxSilence)
-	defer check.Stop()
+	next := time.NewTicker(maxSilence)
+	defer next.Stop()
 	for {
+		u.check()
 		select {
 		case <-u.done:
 			return
-		case <-check.C:
+		case <-next.C:
 		}
-		if !u.mu.TryLock() { // It is the gateway that waits for the client.
-			continue
-		}
-		isSilent := !u.moved
-		if isSilent && u.isBotocore {
-			u.sendContinue()
-			u.readAhead()
-		}
-		u.waited += maxSilence
-		u.warnOfTimeout()
-		u.moved = isSilent
-		u.mu.Unlock()
 	}
+}
+
+func (u *keptUpload) check() {
+	if !u.mu.TryLock() { // It is the gateway that waits for the client.
+		return
+	}
+	defer u.mu.Unlock()
+	isSilent := !u.moved
+	if isSilent && u.isBotocore {
+		u.sendContinue()
+		u.readAhead()
+	}
+	u.waited += maxSilence
+	u.warnOfTimeout()
+	u.moved = isSilent
 }
 
 // warnOfTimeout logs once for each long wait of a client that the gateway cannot keep waiting.
