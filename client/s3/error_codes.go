@@ -134,7 +134,6 @@ var codes = map[protocol.Kind]string{
 	protocol.SessionExpired:     "ServiceUnavailable",
 	protocol.StaleRequest:       "ServiceUnavailable",
 	protocol.NotRegistered:      "ServiceUnavailable",
-	protocol.TicketRefused:      "ServiceUnavailable",
 	protocol.Unauthorized:       "AccessDenied",
 	protocol.MalformedPolicy:    "MalformedPolicy",
 	protocol.ACLsDisabled:       "AccessControlListNotSupported",

@@ -30,7 +30,7 @@ func TestALostLeaderIsNoInternalError(t *testing.T) {
 	all := []error{fmt.Errorf("a lookup: %w", context.DeadlineExceeded), context.Canceled}
 	for _, kind := range []protocol.Kind{
 		protocol.NotLeader, protocol.Unavailable, protocol.UnknownOutcome, protocol.Canceled, protocol.SessionExpired,
-		protocol.StaleRequest, protocol.ClaimsRefused, protocol.NotRegistered, protocol.TicketRefused,
+		protocol.StaleRequest, protocol.ClaimsRefused, protocol.NotRegistered,
 	} {
 		all = append(all, protocol.Errorf(kind, "x"))
 	}
