@@ -23,9 +23,6 @@ func (g *Group) Mutate(ctx context.Context, pinned *Session, path string, build 
 		call = c
 		return build(c)
 	}, ans)
-	if protocol.KindOf(err) == protocol.ClaimsRefused {
-		g.avoidNearest() // It may have called blocks stored that are gone, and would do so again.
-	}
 	if protocol.KindOf(err) == protocol.ClaimsRefused && call.GetNoneUploading() {
 		// The refused commit has reported the end of its upload, which goes on and still needs its blocks.
 		if err := g.ReportUploads(ctx, pinned); err != nil {
