@@ -16,9 +16,6 @@ const secondAsk = 100 * time.Millisecond
 // maxPatience bounds how much longer the node waits for the first metaserver, because the leader is far away.
 const maxPatience = time.Second
 
-// farMetaserver is the response time from which a metaserver is probably at another site.
-const farMetaserver = 10 * time.Millisecond
-
 // search finds the leader for one request, which must be idempotent. It asks the metaservers in turn, and those that
 // they name as the leader. An unresponsive metaserver does not block the search: a leader that hangs keeps its
 // connections open, and the others name it until they have elected the next one.

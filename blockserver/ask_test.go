@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/network/pathcheck"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -142,7 +143,7 @@ func TestVersionsComeFromTheNearMetaserver(t *testing.T) {
 	version.Store(100)
 	far := serveVersion(t, r.cluster, func() uint64 {
 		select { // the latency of the link
-		case <-time.After(2 * farMetaserver):
+		case <-time.After(2 * pathcheck.FarResponse):
 		case <-t.Context().Done():
 		}
 		return version.Load()

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
+	"github.com/ashlar/ashlar/internal/network/pathcheck"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/internal/security/securerandom"
 	"github.com/ashlar/ashlar/protocol"
@@ -160,7 +161,7 @@ func (s *Server) askVersions(ctx context.Context, v protocol.Version) (failed er
 		case r := <-replies:
 			if !s.newestVersion().Less(v) {
 				s.best.Store(int32(r.at))
-				s.isBestFar.Store(r.took >= farMetaserver)
+				s.isBestFar.Store(r.took >= pathcheck.FarResponse)
 				return nil
 			}
 			if r.err != nil {

@@ -10,10 +10,6 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// followerReadLevel is the feature level from which a member may show its state without leading. An earlier leader does
-// not wait for its own commit index, so it could then show an older state.
-const followerReadLevel = 9
-
 // limitProof hides the caller's proof from the handlers that it does not cover.
 func limitProof(ctx context.Context, path string) context.Context {
 	if readproof.Received(ctx) == nil || readproof.CoversRead(path) || readproof.CoversWrite(path) {
@@ -52,7 +48,7 @@ func (a *API) openProved(ctx context.Context, call *readproof.Call, min protocol
 		return nil, err
 	}
 	position, level, err := findPosition(own)
-	isAllowed := err == nil && level >= followerReadLevel
+	isAllowed := err == nil && level >= readproof.FollowerLevel
 	if isAllowed && !call.Floor.IsZero() && !position.Less(call.Floor) {
 		return own, nil
 	}

@@ -76,7 +76,7 @@ const (
 // runRequests makes requests with reads at random members, while others write, members lag or crash, and leaders change.
 // It fails if a read shows less than was committed before its request began, or than that request has seen or written.
 func runRequests(ctx context.Context, r *rand.Rand, voters int, leftOut string) (proofs, reads int, err error) {
-	g, members := &modelGroup{committed: 1, level: followerReadLevel}, make([]*modelMember, voters)
+	g, members := &modelGroup{committed: 1, level: readproof.FollowerLevel}, make([]*modelMember, voters)
 	for i := range members {
 		members[i] = &modelMember{group: g, applied: 1}
 	}
@@ -156,9 +156,9 @@ func TestOnlyCoveredReadsOfAnUpgradedClusterLeaveTheLeader(t *testing.T) {
 		level  uint32
 		serves bool
 	}{
-		{protocol.PathLookup, followerReadLevel, true},
-		{protocol.PathLookup, followerReadLevel - 1, false},
-		{protocol.PathKeyExport, followerReadLevel, false},
+		{protocol.PathLookup, readproof.FollowerLevel, true},
+		{protocol.PathLookup, readproof.FollowerLevel - 1, false},
+		{protocol.PathKeyExport, readproof.FollowerLevel, false},
 	} {
 		follower := &modelMember{group: &modelGroup{committed: 7, level: c.level}, applied: 7}
 		for _, call := range []*readproof.Call{{IsNear: true}, {Floor: readproof.Position{Generation: 1, Counter: 7}}} {

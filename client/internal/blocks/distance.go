@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/network/pathcheck"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
@@ -14,8 +15,6 @@ import (
 // than that, and a second request would only bring the same bytes over the same link. So a distant node is hedged when it
 // is silent, not when it is late.
 const (
-	// farResponse is the shortest response time from which a node counts as distant.
-	farResponse = 10 * time.Millisecond
 	// silentTrips is for how many round trips a distant node may be silent. A new connection needs three.
 	silentTrips = 4
 	// standInSilence is the least silence after which a stand-in replaces a node that may be distant. It first asks that
@@ -61,12 +60,12 @@ func (p *progress) silenceSince(begun time.Time) time.Duration {
 // patienceLeft returns how long a late fetch of r should wait before it asks node next. It is not positive if that is
 // due. latest is the node that was asked last.
 func (f *Fleet) patienceLeft(r Ref, first leadRequest, latest, next protocol.NodeID, begun time.Time) time.Duration {
-	isDistant := func(c Copy) bool { return f.roster.quickestResponse(c.Node) >= farResponse }
+	isDistant := func(c Copy) bool { return f.roster.quickestResponse(c.Node) >= pathcheck.FarResponse }
 	if r.isStandIn(latest) && r.isStandIn(next) && slices.ContainsFunc(r.Copies, isDistant) {
 		return standInSilence // A stand-in is silent until it has all shards, and the next would fetch the same ones.
 	}
 	quickest := f.roster.quickestResponse(first.node)
-	isFar, isUnknown := quickest >= farResponse, quickest == 0
+	isFar, isUnknown := quickest >= pathcheck.FarResponse, quickest == 0
 	patience := max(f.pace.hedgeDelay(), silentTrips*quickest)
 	switch {
 	case first.ctx.Err() != nil:

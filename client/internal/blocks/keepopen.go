@@ -9,6 +9,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/internal/network/mtuprobe"
+	"github.com/ashlar/ashlar/internal/network/pathcheck"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -56,7 +57,7 @@ func (r *roster) listDistantInUse() (nodes []protocol.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for n, h := range r.nodes {
-		if h.quickest >= farResponse && h.failures == 0 && time.Since(h.responded) < keepOpenFor {
+		if h.quickest >= pathcheck.FarResponse && h.failures == 0 && time.Since(h.responded) < keepOpenFor {
 			nodes = append(nodes, n)
 		}
 	}

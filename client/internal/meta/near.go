@@ -29,8 +29,6 @@ const (
 	samples = 2
 	// firstPause and longestPause bound how long reads avoid the nearest voter after a failure.
 	firstPause, longestPause = 10 * time.Second, 5 * time.Minute
-	// followerReadLevel is the feature level from which followers serve linearizable reads.
-	followerReadLevel = 9
 	// minNearTimeout is the least time that the nearest voter gets, before the read goes to the leader.
 	minNearTimeout = time.Second
 )
@@ -184,5 +182,5 @@ func (g *Group) measureTrip(addr string) (trip time.Duration, status *pb.Cluster
 
 func mayServeReads(s *pb.ClusterStatus) bool {
 	isVoter := slices.ContainsFunc(s.GetMembers(), func(m *pb.MetaMember) bool { return m.GetId() == s.GetAnsweredBy() && m.GetVoter() })
-	return isVoter && s.GetFeatureLevel() >= followerReadLevel && slices.ContainsFunc(s.GetMembers(), (*pb.MetaMember).GetLeader)
+	return isVoter && s.GetFeatureLevel() >= readproof.FollowerLevel && slices.ContainsFunc(s.GetMembers(), (*pb.MetaMember).GetLeader)
 }

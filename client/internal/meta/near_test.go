@@ -33,7 +33,7 @@ func (s *sites) Call(ctx context.Context, addr, path string, _, ans rpc.Message)
 		if addr == "a" {
 			time.Sleep(50 * time.Millisecond) // Only the leader judges the risks.
 		}
-		status.AnsweredBy, status.FeatureLevel = addr, followerReadLevel
+		status.AnsweredBy, status.FeatureLevel = addr, readproof.FollowerLevel
 		status.Members = []*pb.MetaMember{{Id: "a", Voter: true, Leader: true}, {Id: "b", Voter: true}, {Id: "c", Voter: true}}
 		return nil
 	}

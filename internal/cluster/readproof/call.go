@@ -19,6 +19,10 @@ const Header = "Ashlar-Proof"
 
 const nearSuffix = " near"
 
+// FollowerLevel is the feature level from which a member may show its state without leading. An earlier leader does
+// not wait for its own commit index, so it could then show an older state.
+const FollowerLevel = 9
+
 // Position is a generation, and as its counter the index of the last log entry that a state has applied. The version of
 // the state would not do, because not every entry raises it.
 type Position = protocol.Version

@@ -22,6 +22,9 @@ import (
 // the request, and one for a congestion window that is too small.
 const RoundTripsOfRequest = 4
 
+// FarResponse is the response time from which a server is probably at another site.
+const FarResponse = 10 * time.Millisecond
+
 const (
 	// connectTimeout bounds a TCP handshake. It allows for one lost SYN.
 	connectTimeout = 2 * time.Second
