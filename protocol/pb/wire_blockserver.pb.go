@@ -1228,7 +1228,7 @@ type BlockserverStatus struct {
 	// has responded at this client address.
 	HearsLeader   bool   `protobuf:"varint,592,opt,name=hears_leader,json=hearsLeader,proto3" json:"hears_leader,omitempty"`
 	LeaderAddress string `protobuf:"bytes,593,opt,name=leader_address,json=leaderAddress,proto3" json:"leader_address,omitempty"`
-	// Its links to other servers that do not work, by address. Releases before 0.8 do not tell.
+	// Its slow or broken links to blockservers and metaservers, by address. Releases before 0.8 do not tell.
 	BadLinks []*Link `protobuf:"bytes,1110,rep,name=bad_links,json=badLinks,proto3" json:"bad_links,omitempty"`
 	// It has announced that it is about to stop, so no other server may rely on it. Releases before 0.9 do not tell.
 	IsStopping    bool `protobuf:"varint,1260,opt,name=is_stopping,json=isStopping,proto3" json:"is_stopping,omitempty"`

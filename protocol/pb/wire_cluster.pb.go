@@ -780,7 +780,7 @@ type MetaMember struct {
 	Encryption *FolderEncryption `protobuf:"bytes,310,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	// As in BlockNode.
 	Silence Link_Reason `protobuf:"varint,1100,opt,name=silence,proto3,enum=ashlar.v1.Link_Reason" json:"silence,omitempty"`
-	// Its links to other members that do not work, by its own word.
+	// The links to other members that it reports as slow or broken.
 	BadLinks []*Link `protobuf:"bytes,1101,rep,name=bad_links,json=badLinks,proto3" json:"bad_links,omitempty"`
 	// By its own word, if MemberListRequest.with_disks asks for it. Absent if it has not responded.
 	Disk *SharedDisk `protobuf:"bytes,1130,opt,name=disk,proto3" json:"disk,omitempty"`

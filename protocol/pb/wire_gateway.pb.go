@@ -144,7 +144,7 @@ type GatewaysRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A gateway describes itself here, and gets no list.
 	Report *Gateway `protobuf:"bytes,1,opt,name=report,proto3" json:"report,omitempty"`
-	// With a report: the gateway's links to blockservers that do not work, by address.
+	// With a report: the gateway's slow or broken links to blockservers and metaservers, by address.
 	BadLinks []*Link `protobuf:"bytes,1110,rep,name=bad_links,json=badLinks,proto3" json:"bad_links,omitempty"`
 	// With a report: the gateway runs by itself, and is to be missed if it vanishes.
 	IsSeparate bool `protobuf:"varint,1111,opt,name=is_separate,json=isSeparate,proto3" json:"is_separate,omitempty"`

@@ -189,7 +189,7 @@ type BlockNode struct {
 	MemoryBytes uint64 `protobuf:"varint,762,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
 	// The code for why_silent, whose words may change.
 	Silence Link_Reason `protobuf:"varint,1100,opt,name=silence,proto3,enum=ashlar.v1.Link_Reason" json:"silence,omitempty"`
-	// Its links to other nodes that do not work, by its own word.
+	// The links that it reports as slow or broken: those to metaservers, and to nodes that the leader reaches.
 	BadLinks []*Link `protobuf:"bytes,1101,rep,name=bad_links,json=badLinks,proto3" json:"bad_links,omitempty"`
 	// The name of the machine of `ashlar server` that runs it. Empty for a separate blockserver, and for a node that
 	// has last registered below feature level 9.
