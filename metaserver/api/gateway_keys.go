@@ -71,8 +71,7 @@ func (a *API) removeKeysOfGoneGateways(ctx context.Context, now time.Time) error
 		return nil
 	}
 	if a.gatewayKeys.term != group.Term {
-		ids, err := readAnyway(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, struct{}{},
-			func(r state.Reader, _ struct{}) ([]string, error) { return state.ListGatewayKeys(r) })
+		ids, err := readAnyway(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, struct{}{}, listGatewayKeys)
 		if err != nil {
 			return err
 		}
@@ -95,4 +94,13 @@ func (a *API) removeKeysOfGoneGateways(ctx context.Context, now time.Time) error
 		}
 	}
 	return nil
+}
+
+// listGatewayKeys returns the ids of the keys that were made for gateways. It reads all keys.
+func listGatewayKeys(r state.Reader, _ struct{}) (ids []string, err error) {
+	keys, _, err := state.ListKeysIf(r, "", protocol.MaxKeys, func(k state.ClientKey) bool { return k.OfGateway })
+	for _, k := range keys {
+		ids = append(ids, k.ID)
+	}
+	return ids, err
 }

@@ -14,41 +14,26 @@ import (
 // A key that an operator has changed or rotated no longer counts as a gateway's, because it would return in its first form.
 
 const (
-	// tombstoneOfGateway begins the value of that tombstone. GoneKey.EndsUnixMs follows in eight bytes, big-endian, and then
-	// the name.
+	// tombstoneOfGateway begins the value of that tombstone. The key's end follows in Unix milliseconds (eight bytes,
+	// big-endian), and then its name.
 	tombstoneOfGateway = 'g'
 	goneKeyHeaderSize  = 1 + 8
 	// goneKeyLifetime is how long a gateway can get its key back.
 	goneKeyLifetime = 30 * 24 * time.Hour
 )
 
-// GoneKey is what remains of the key of a gateway that is gone, unless somebody has revoked it since.
-type GoneKey struct {
-	Name string
-	// EndsUnixMs is when the gateway can no longer get it back.
-	EndsUnixMs int64
-}
-
 func isTombstoneOfGateway(value []byte) bool {
 	return len(value) >= goneKeyHeaderSize && value[0] == tombstoneOfGateway
 }
 
-// ListGatewayKeys returns the ids of the keys that were made for gateways. It reads all keys.
-func ListGatewayKeys(r Reader) (ids []string, err error) {
-	keys, _, err := ListKeysIf(r, "", protocol.MaxKeys, func(k ClientKey) bool { return k.OfGateway })
-	for _, k := range keys {
-		ids = append(ids, k.ID)
-	}
-	return ids, err
-}
-
-// FindGoneKey returns nil for any other id.
-func FindGoneKey(r Reader, id string) (*GoneKey, error) {
+// FindGoneKey returns what remains of the key of a gateway that is gone: its id, its name, and when the gateway can no longer
+// get it back. It returns nil for any other id, and if somebody has revoked the key since.
+func FindGoneKey(r Reader, id string) (*pb.KeyInfo, error) {
 	value, _, err := r.Get(keyRevokedKey(id))
 	if !isTombstoneOfGateway(value) {
 		return nil, err
 	}
-	return &GoneKey{Name: string(value[goneKeyHeaderSize:]), EndsUnixMs: int64(binary.BigEndian.Uint64(value[1:]))}, err
+	return &pb.KeyInfo{Id: id, Name: string(value[goneKeyHeaderSize:]), EndsUnixMs: int64(binary.BigEndian.Uint64(value[1:]))}, err
 }
 
 // CheckGatewayKeyNotRevoked is CheckNotRevoked for a gateway, which may get its key back.

@@ -1,7 +1,6 @@
 package state_test
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -43,8 +42,9 @@ func TestTheKeyOfAGatewayReturnsUnlessItWasRevoked(t *testing.T) {
 		if got := m.applyOne(c.last); protocol.Kind(got.Kind) != c.want {
 			t.Errorf("%s: %v", name, got)
 		}
-		if ids, err := state.ListGatewayKeys(m.table); err != nil || slices.Contains(ids, id) != c.isListed {
-			t.Errorf("%s: the keys of gateways are %v; %v", name, ids, err)
+		keys, _, err := state.ListKeysIf(m.table, "", protocol.MaxKeys, func(k state.ClientKey) bool { return k.OfGateway && k.ID == id })
+		if isListed := len(keys) > 0; err != nil || isListed != c.isListed {
+			t.Errorf("%s: the keys of gateways are %v; %v", name, keys, err)
 		}
 	}
 }

@@ -48,5 +48,6 @@ func describeGone(r state.Reader, id string, now state.KeyTimes) (*pb.KeyInfo, e
 	if gone == nil || now.UnixMs >= gone.EndsUnixMs {
 		return nil, err
 	}
-	return &pb.KeyInfo{Id: id, Name: gone.Name, Grants: makeGatewayGrants(), EndsUnixMs: gone.EndsUnixMs, Inactive: true}, err
+	gone.Grants, gone.Inactive = makeGatewayGrants(), true
+	return gone, err
 }
