@@ -12,67 +12,69 @@ import (
 	"github.com/ashlar/ashlar/protocol/access"
 )
 
-// MovingBucket shows a bucket that is moving in from MinIO as S3 clients see it. It is for `ashlar minio server`.
-type MovingBucket struct {
-	Name   string
-	Move   *moving.Move
-	Client *client.Client
-	// Delegate is the one for whom Client acts, or nil.
-	Delegate client.Delegate
+// ViewMovingBucket is for `ashlar minio server`, and is not part of the SDK. It returns a bucket that is moving in from MinIO,
+// as S3 clients see it. c acts for d, which may be nil.
+func ViewMovingBucket(move *moving.Move, name string, c *client.Client, d client.Delegate) moving.Bucket {
+	return movingBucket{name: name, move: move, client: c, delegate: d}
 }
 
-func (b MovingBucket) gateway() *Gateway {
-	return &Gateway{cfg: Config{Move: b.Move}, client: b.Client}
+type movingBucket struct {
+	name     string
+	move     *moving.Move
+	client   *client.Client
+	delegate client.Delegate
 }
 
-// markContext returns the context for calls of Client about the names that Ashlar owns.
-func (b MovingBucket) markContext(ctx context.Context) (context.Context, error) {
+func (b movingBucket) gateway() *Gateway {
+	return &Gateway{cfg: Config{Move: b.move}, client: b.client}
+}
+
+// markContext returns the context for calls of the client about the names that Ashlar owns.
+func (b movingBucket) markContext(ctx context.Context) (context.Context, error) {
 	ctx = context.WithValue(ctx, movingKey{}, true)
-	if b.Delegate == nil {
+	if b.delegate == nil {
 		return asGateway(ctx), nil
 	}
 	d := &delegate{renew: func(ctx context.Context) (access.Ticket, error) {
-		if err := b.Delegate.RenewTicket(ctx); err != nil {
+		if err := b.delegate.RenewTicket(ctx); err != nil {
 			return "", err
 		}
-		renewed, err := access.ParseDelegation(string(b.Delegate.Delegation()))
+		renewed, err := access.ParseDelegation(string(b.delegate.Delegation()))
 		return renewed.Ticket, err
 	}}
-	delegation, err := access.ParseDelegation(string(b.Delegate.Delegation()))
+	delegation, err := access.ParseDelegation(string(b.delegate.Delegation()))
 	if err != nil {
 		return nil, err
 	}
 	return forDelegate(ctx, d), d.change(func(to *access.Delegation) { *to = delegation })
 }
 
-// ListFolder returns up to limit current objects and folders that have a prefix and follow a name, and whether there are more.
-func (b MovingBucket) ListFolder(ctx context.Context, prefix, after string, limit int) (page []client.VersionEntry, more bool, err error) {
+func (b movingBucket) ListFolder(ctx context.Context, prefix, after string, limit int) (page []client.VersionEntry, more bool, err error) {
 	if ctx, err = b.markContext(ctx); err != nil {
 		return nil, false, err
 	}
-	view := b.Move.View(b.Name)
+	view := b.move.View(b.name)
 	defer view.Close()
-	return b.gateway().listMoving(ctx, view, pageQuery{bucket: b.Name, listQuery: listQuery{prefix: prefix, delimiter: "/", limit: limit}, after: after})
+	return b.gateway().listMoving(ctx, view, pageQuery{bucket: b.name, listQuery: listQuery{prefix: prefix, delimiter: "/", limit: limit}, after: after})
 }
 
-// Open returns the current object of a name, and its content, which the caller must close. It reads no content beforehand.
-func (b MovingBucket) Open(ctx context.Context, name string) (client.Object, io.ReadSeekCloser, error) {
+func (b movingBucket) Open(ctx context.Context, name string) (client.Object, io.ReadSeekCloser, error) {
 	ctx, err := b.markContext(ctx)
 	if err != nil {
 		return client.Object{}, nil, err
 	}
-	original, err := b.Move.Find(ctx, b.Name, name)
+	original, err := b.move.Find(ctx, b.name, name)
 	if err != nil {
 		return client.Object{}, nil, explainUnreadable(err)
 	}
 	if original == nil {
-		content, err := b.Client.Get(ctx, b.Name, name, client.OnDemand())
+		content, err := b.client.Get(ctx, b.name, name, client.OnDemand())
 		if err != nil {
 			return client.Object{}, nil, err
 		}
 		return content.Object(), content, nil
 	}
-	found := findUnmoved(ctx, b.Name, original.Object, "")
+	found := findUnmoved(ctx, b.name, original.Object, "")
 	o, err := b.authorizeRead(ctx, found)
 	if err == nil {
 		err = explainUnreadable(found.stored.Err)
@@ -81,13 +83,13 @@ func (b MovingBucket) Open(ctx context.Context, name string) (client.Object, io.
 		original.Release()
 		return client.Object{}, nil, err
 	}
-	return o, &unmovedContent{ctx: ctx, store: b.Move.Store(), original: original, version: found.stored}, nil
+	return o, &unmovedContent{ctx: ctx, store: b.move.Store(), original: original, version: found.stored}, nil
 }
 
 // authorizeRead is statUnmoved, which trusts a caller without a delegate. But a Deny applies to operators too.
-func (b MovingBucket) authorizeRead(ctx context.Context, found unmovedVersion) (client.Object, error) {
-	if b.Delegate == nil {
-		_, err := b.Client.Stat(ctx, b.Name, found.Name)
+func (b movingBucket) authorizeRead(ctx context.Context, found unmovedVersion) (client.Object, error) {
+	if b.delegate == nil {
+		_, err := b.client.Stat(ctx, b.name, found.Name)
 		if err != nil && !errors.Is(err, client.ErrNotFound) {
 			return client.Object{}, err
 		}

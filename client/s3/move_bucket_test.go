@@ -14,7 +14,7 @@ func TestDenyKeepsAnOperatorFromUnmovedObjects(t *testing.T) {
 	u := newUnmoved(t, "one-drive")
 	u.must(204, "PUT", "/plain?policy", `{"Version":"2012-10-17","Statement":[
 		{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::plain/large"}]}`)
-	bucket := s3.MovingBucket{Name: "plain", Move: u.move, Client: u.c}
+	bucket := s3.ViewMovingBucket(u.move, "plain", u.c, nil)
 	_, content, err := bucket.Open(t.Context(), "headers")
 	u.noError(err)
 	u.noError(content.Close())

@@ -70,16 +70,14 @@ func selectsUnmoved(ctx context.Context, r *lifecycle.Rule, v miniofolder.Versio
 	return err == nil && r.Selects(v.Size, o.Tags.ToWire().GetTags())
 }
 
-// TakeExpired gives Ashlar the names in MinIO's folders that lifecycle rules expire now. It returns when more will be due, but at
-// most a day. A name of which something must remain is copied, unless mayCopy says no. One that fails does not stop the others.
-func (b MovingBucket) TakeExpired(ctx context.Context, mayCopy func() bool) (next time.Duration, err error) {
+func (b movingBucket) TakeExpired(ctx context.Context, mayCopy func() bool) (next time.Duration, err error) {
 	ctx, next = moving.Context(ctx), oneDay
 	defer func() {
 		if err != nil {
 			next = min(next, expiryRetry)
 		}
 	}()
-	known, err := readRules(ctx, b.Client, b.Name)
+	known, err := readRules(ctx, b.client, b.name)
 	if err != nil || known.clocks == nil {
 		return next, err
 	}
@@ -89,23 +87,23 @@ func (b MovingBucket) TakeExpired(ctx context.Context, mayCopy func() bool) (nex
 		if !isCovered || o.Err != nil {
 			return
 		}
-		wait, err := b.takeIfExpired(ctx, known, b.Move.Apply(b.Name, o), mayCopy)
+		wait, err := b.takeIfExpired(ctx, known, b.move.Apply(b.name, o), mayCopy)
 		if next = min(next, wait); failure == nil {
 			failure = err
 		}
 	}
-	for _, name := range b.Move.Kept(b.Name) {
-		if o, err := b.Move.Store().Object(ctx, b.Name, name); err == nil {
+	for _, name := range b.move.Kept(b.name) {
+		if o, err := b.move.Store().Object(ctx, b.name, name); err == nil {
 			visit(o)
 		}
 	}
-	view := b.Move.View(b.Name)
+	view := b.move.View(b.name)
 	after, isPassed := view.Passed()
 	view.Close() // The walk takes long, and must not hold the freeing of files.
 	if isPassed {
 		return next, failure
 	}
-	for o, err := range b.Move.Store().ObjectsAfter(ctx, b.Name, sharedPrefix(known.rules), after) {
+	for o, err := range b.move.Store().ObjectsAfter(ctx, b.name, sharedPrefix(known.rules), after) {
 		if err != nil {
 			return next, errors.Join(failure, err)
 		}
@@ -128,32 +126,32 @@ func sharedPrefix(c lifecycle.Config) (prefix string) {
 }
 
 // takeIfExpired returns when to look at the name again.
-func (b MovingBucket) takeIfExpired(ctx context.Context, known knownRules, o miniofolder.Object, mayCopy func() bool) (time.Duration, error) {
-	isAshlars, err := b.Move.IsAshlars(ctx, b.Name, o.Name)
+func (b movingBucket) takeIfExpired(ctx context.Context, known knownRules, o miniofolder.Object, mayCopy func() bool) (time.Duration, error) {
+	isAshlars, err := b.move.IsAshlars(ctx, b.name, o.Name)
 	switch {
 	case err != nil:
 		return expiryRetry, err
 	case isAshlars: // The scan spares an overwritten name until its mark is final.
-		return oneDay, b.Move.Adopt(ctx, b.Name, o.Name)
+		return oneDay, b.move.Adopt(ctx, b.name, o.Name)
 	}
 	if wait := known.waitForExpiry(ctx, o); wait > 0 {
 		return wait, nil
 	}
-	if known.clocks.GetPaused() || !b.Move.HasSpareMarks() {
+	if known.clocks.GetPaused() || !b.move.HasSpareMarks() {
 		return expiryRetry, nil
 	}
 	// The rules may have changed, or been paused, since the walk began.
-	if known, err = readRules(ctx, b.Client, b.Name); err != nil || known.clocks.GetPaused() || known.waitForExpiry(ctx, o) > 0 {
+	if known, err = readRules(ctx, b.client, b.name); err != nil || known.clocks.GetPaused() || known.waitForExpiry(ctx, o) > 0 {
 		return expiryRetry, err
 	}
-	row, err := b.Client.Bucket(ctx, b.Name)
+	row, err := b.client.Bucket(ctx, b.name)
 	switch {
 	case err != nil:
 		return expiryRetry, err
 	case !hasVersioning(row) && row.TrashKeep == 0 && row.FeedKeep == 0:
-		return oneDay, b.Move.Adopt(ctx, b.Name, o.Name)
+		return oneDay, b.move.Adopt(ctx, b.name, o.Name)
 	case !mayCopy():
 		return expiryRetry, nil
 	}
-	return oneDay, b.Move.Take(ctx, b.Name, o.Name, nameCopier(b.Move, b.Name))
+	return oneDay, b.move.Take(ctx, b.name, o.Name, nameCopier(b.move, b.name))
 }

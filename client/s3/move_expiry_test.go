@@ -20,7 +20,7 @@ func (b *moveBed) setRules(bucket string, rules ...lifecycle.Rule) {
 
 func (b *moveBed) takeExpired(bucket string, mayCopy bool) {
 	b.t.Helper()
-	_, err := s3.MovingBucket{Name: bucket, Move: b.move, Client: b.c}.TakeExpired(b.t.Context(), func() bool { return mayCopy })
+	_, err := s3.ViewMovingBucket(b.move, bucket, b.c, nil).TakeExpired(b.t.Context(), func() bool { return mayCopy })
 	b.succeed(err)
 }
 

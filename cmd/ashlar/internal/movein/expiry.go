@@ -37,7 +37,7 @@ func (m *Mover) expireUnmoved(ctx context.Context, move *moving.Move, log *slog.
 			if err != nil || row.Lifecycle.IsZero() || isUpToDate {
 				continue
 			}
-			wait, err := s3.MovingBucket{Name: bucket, Move: move, Client: move.Client()}.TakeExpired(ctx, mayCopy)
+			wait, err := s3.ViewMovingBucket(move, bucket, move.Client(), nil).TakeExpired(ctx, mayCopy)
 			if err != nil && ctx.Err() == nil {
 				log.Warn("cannot expire all objects that wait in MinIO's files; will try again", "bucket", bucket, "error", err)
 			}

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
+	"github.com/ashlar/ashlar/internal/minio/moving"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -25,7 +25,7 @@ type place struct {
 	Snapshot string
 	Moment   client.Moment
 	// Moving is nil unless a part of the current objects is still in MinIO's folders.
-	Moving *s3.MovingBucket
+	Moving moving.Bucket
 }
 
 func param(r *web.Request, name string) string { return r.URL.Query().Get(name) }

@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/internal/minio/moving"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -47,7 +48,7 @@ func (s *Server) delegateToBrowser(r *Request) error {
 }
 
 // FindMoving returns nil unless the bucket is moving in from MinIO, and this server has MinIO's folders.
-func (r *Request) FindMoving(bucket string) *s3.MovingBucket {
+func (r *Request) FindMoving(bucket string) moving.Bucket {
 	if r.server.cfg.Move == nil {
 		return nil
 	}
@@ -55,7 +56,7 @@ func (r *Request) FindMoving(bucket string) *s3.MovingBucket {
 	if !move.IsMoving(bucket) {
 		return nil
 	}
-	return &s3.MovingBucket{Name: bucket, Move: move, Client: r.Client, Delegate: r.delegate}
+	return s3.ViewMovingBucket(move, bucket, r.Client, r.delegate)
 }
 
 // DirectContext is the context for r.Direct and r.Admin.
