@@ -203,8 +203,8 @@ func (c *Client) send(ctx context.Context, addr, path string, id []byte, req *fa
 	return c.checkResponse(addr, resp, id)
 }
 
-// exchangeWithRetry sends req on a connection of h and reads resp. It retries only if no byte was sent, or for a GET or
-// HEAD on a connection that turned out to be closed (NoSilentRetry in the package comment).
+// exchangeWithRetry sends req on a connection of h and reads resp. It retries only in the cases of NoSilentRetry in the
+// package comment.
 func (c *Client) exchangeWithRetry(ctx context.Context, h *host, req *fasthttp.Request, resp *fasthttp.Response, id []byte) error {
 	end, streams := deadline{at: time.Now().Add(c.cfg.Timeout)}, req.IsBodyStream()
 	if !streams {
@@ -229,8 +229,11 @@ func (c *Client) exchangeWithRetry(ctx context.Context, h *host, req *fasthttp.R
 			err = cn.exchange(ctx, end.at, req, resp, c.cfg.MaxAnswer)
 		}
 		sent, received := cn.sent, cn.received
-		h.release(cn, err == nil && !req.ConnectionClose() && !resp.ConnectionClose())
+		isSuperseded := err == nil && isUnauthorized(resp) && cn.certificate != c.identifyCertificate()
+		h.release(cn, err == nil && !isSuperseded && !req.ConnectionClose() && !resp.ConnectionClose())
 		switch {
+		case isSuperseded && !fresh && !streams:
+			continue
 		case err == nil:
 			return nil
 		case reused && !fresh && !streams && ctx.Err() == nil && (sent == 0 || safe && received == 0) && !isTimeout(err):
@@ -264,6 +267,10 @@ func explainFailure(ctx context.Context, end deadline, id string, sent int64, er
 
 func unknownOutcome(id, detail string, err error) error {
 	return &protocol.Error{Kind: protocol.UnknownOutcome, Detail: detail + ": " + err.Error(), RequestID: id, Err: err}
+}
+
+func isUnauthorized(resp *fasthttp.Response) bool {
+	return resp.StatusCode() == protocol.Unauthorized.HTTPStatus()
 }
 
 func isTimeout(err error) bool {

@@ -29,8 +29,9 @@
 //   - NotExecuted: the client returns Unavailable, Busy or Canceled if no byte of the
 //     request reached the network or the server refused it, and UnknownOutcome for every
 //     other request without a response.
-//   - NoSilentRetry: the client repeats a request only if no byte of it had been sent, or
-//     for a GET or HEAD on a connection that proved to be closed.
+//   - NoSilentRetry: the client repeats a request only if no byte of it had been sent,
+//     for a GET or HEAD on a connection that proved to be closed, or if it was refused on a
+//     connection with a certificate that the client has replaced since.
 //   - SameRequest: a response that names another request is never accepted.
 //   - Prompt: when the caller's context ends, Call returns at once, whatever the server
 //     does.

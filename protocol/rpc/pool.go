@@ -248,6 +248,8 @@ type conn struct {
 	// authorization is the Authorization header that proves the client's access key. It is valid only on this
 	// connection.
 	authorization string
+	// certificate is the one that the client had when it dialed.
+	certificate clientCertificate
 	// unlink, if set, detaches the connection from its path.
 	unlink func() bool
 	// isRelayed: the other end of the socket is a relay, and not the server.

@@ -110,8 +110,24 @@ func carrierOf(conn net.Conn) net.Conn {
 	return nil
 }
 
+// clientCertificate tells the certificates of a client apart. A renewal keeps the id.
+type clientCertificate struct {
+	id     protocol.ID
+	expiry int64
+}
+
+// identifyCertificate returns the certificate for new connections; zero without TLS.
+func (c *Client) identifyCertificate() clientCertificate {
+	if c.cfg.Trust == nil {
+		return clientCertificate{}
+	}
+	_, until := c.cfg.Trust.Validity()
+	return clientCertificate{c.cfg.Trust.ID(), until.Unix()}
+}
+
 // connect connects to the server at addr, with TLS if the client has a certificate. via is the address of a relay, or "".
 func (c *Client) connect(ctx context.Context, addr, via string, roles trust.Roles) (*conn, error) {
+	certificate := c.identifyCertificate()
 	nc, err := c.cfg.Trust.Dial(ctx, addr, roles, func(ctx context.Context) (net.Conn, error) {
 		if via != "" {
 			return c.openTunnel(ctx, via, trust.Meta, pathRelay, addr)
@@ -127,6 +143,7 @@ func (c *Client) connect(ctx context.Context, addr, via string, roles trust.Role
 	}
 	cn := newConn(nc)
 	cn.isRelayed = via != ""
+	cn.certificate = certificate
 	cn.authorization, err = c.authorize(nc)
 	if err != nil {
 		_ = nc.Close()

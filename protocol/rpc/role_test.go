@@ -92,6 +92,29 @@ func TestClosedUnderTLS(t *testing.T) {
 	}
 }
 
+// TestReplacedCertificate: a pooled connection does not get a client refused for a certificate that it no longer has.
+func TestReplacedCertificate(t *testing.T) {
+	a := trusttest.New(t)
+	server, own := trusttest.Open(t, a.Issue(trust.Meta)), trusttest.Open(t, a.Issue(trust.Client))
+	s := NewServer(ServerConfig{Trust: server, Roles: trust.Table{protocol.PathPrepare: trust.Anybody}})
+	Handle(s, protocol.PathPrepare, echo)
+	addr := startServer(t, s)
+	c := newTestClient(t, ClientConfig{Trust: own, Servers: trust.Meta})
+	call := func() error {
+		return c.Call(t.Context(), addr, protocol.PathPrepare, &pb.PrepareRequest{}, &pb.PrepareAnswer{})
+	}
+	if err := call(); err != nil {
+		t.Fatal(err)
+	}
+	server.Revoke([]protocol.ID{own.ID()})
+	own.ReadFrom(a.Issue(trust.Client))
+	if err := call(); err != nil {
+		t.Fatalf("with the new certificate: %v", err)
+	}
+	server.Revoke([]protocol.ID{own.ID()})
+	wantKind(t, call(), protocol.Unauthorized)
+}
+
 // TestNoWaitForAHandshake: a server that refuses connections, as above its limit, waits for none of
 // their handshakes meanwhile.
 func TestNoWaitForAHandshake(t *testing.T) {
