@@ -242,6 +242,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	c.fleet.NoteNodes(status.GetNodes())
 	c.fleet.NoteDefaultBlockSize(status.GetDefaultBlockSize())
 	c.cache = blocks.NewCache(c.fleet, cfg.CacheSize)
+	cfg.Direct.SetClientTrust(source)
 	known := c.Metaservers()
 	c.calls.Go(func() { c.followMembers(known) })
 	if source != nil {

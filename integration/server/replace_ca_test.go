@@ -9,8 +9,11 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/protocol/trust/join"
 )
 
 // After a theft, the operator ends all logins. That of the machine is one of them.
@@ -33,6 +36,79 @@ func TestAMachineLogsInAgainAfterTheCAWasReplaced(t *testing.T) {
 	c = m.S3(m.Start("disk"), first.Key())
 	load.Write(c, 2)
 	load.Verify(c)
+}
+
+// A metaserver accepts old logins for a moment after the last step, also after a restart. Here the old CA is kept, so
+// that this moment lasts.
+func TestAMachineDoesNotServeWithALoginThatIsAboutToEnd(t *testing.T) {
+	tier.Need(t, tier.Full)
+	t.Parallel()
+	m := NewMachine(t, ashlar, nil)
+	first := m.Start("disk")
+	load := NewLoad(t, m.S3(first, first.Key()))
+	login := filepath.Join(m.Dir, "disk", "login.pem")
+	old, err := os.ReadFile(login)
+	must(t, err)
+	operator := openWithLogin(t, first, old)
+	must(t, admin.New(operator).ReplaceAuthority(t.Context(), true, true))
+	wait.Until(t, "all servers use the new CA", func() bool {
+		status, _ := operator.Status(t.Context())
+		return status.GetAuthorityChange().GetComplete()
+	})
+	m.Stop()
+	must(t, os.WriteFile(login, old, 0o600))
+	before, err := join.Load(login)
+	must(t, err)
+
+	c := m.S3(m.Start("disk"), first.Key())
+	after, err := join.Load(login)
+	must(t, err)
+	if after.Authority == before.Authority {
+		t.Fatal("the machine serves with a login of the old CA")
+	}
+	load.Write(c, 2)
+	operator = openWithLogin(t, first, old)
+	m.Run("certificate", "replace-authority")
+	awaitEndOfLogin(t, operator)
+	load.Write(c, 4)
+	load.Verify(c)
+}
+
+// The theft of a disk is a reason to end all logins, and the machine may have read its login from that disk.
+func TestAMachineUsesANewLoginWithoutTheDiskOfTheOldOne(t *testing.T) {
+	tier.Need(t, tier.Full)
+	t.Parallel()
+	m := NewMachine(t, ashlar, nil)
+	first := m.Start("disk1", "disk2", "disk3")
+	c := m.S3(first, first.Key())
+	load := NewLoad(t, c)
+	login := filepath.Join(m.Dir, "disk1", "login.pem")
+	old, err := os.ReadFile(login)
+	must(t, err)
+	operator := openWithLogin(t, first, old)
+	// A folder in its place makes the file fail alone. The server may write it again in between.
+	wait.Until(t, "the login on the first disk is unusable", func() bool { return os.Remove(login) == nil && os.Mkdir(login, 0o700) == nil })
+	must(t, admin.New(operator).ReplaceAuthority(t.Context(), false, true))
+	awaitEndOfLogin(t, operator)
+	wait.Until(t, "the gateway stores an object", func() bool { return load.put(t.Context(), c) == nil })
+	load.Write(c, 4)
+	load.Verify(c)
+}
+
+func openWithLogin(t *testing.T, s Started, login []byte) *client.Client {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "login.pem")
+	must(t, os.WriteFile(file, login, 0o600))
+	c, err := client.Open(t.Context(), client.Config{Endpoints: s.Endpoints, TLS: join.Names(file)})
+	must(t, err)
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+// awaitEndOfLogin waits until the login of c has ended. On a new connection, it is the client that refuses the handshake.
+func awaitEndOfLogin(t *testing.T, c *client.Client) {
+	t.Helper()
+	wait.Until(t, "the old login is refused", func() bool { _, err := c.Status(t.Context()); return err != nil })
 }
 
 // A restore without the recovery key makes a new CA. The machine's blockservers have to follow.

@@ -17,6 +17,7 @@ package inprocess
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 
 	"github.com/ashlar/ashlar/internal/block/blockindex"
 	"github.com/ashlar/ashlar/internal/network/connpair"
@@ -98,7 +99,19 @@ type Table struct {
 	mu    sync.RWMutex
 	nodes map[string]Node
 	pairs connpair.Table
+	// clientTrust has the certificate of the client that was last opened with this table.
+	clientTrust atomic.Pointer[trust.Source]
 }
+
+// SetClientTrust is called by the client, so that its process can give it another certificate.
+func (t *Table) SetClientTrust(s *trust.Source) {
+	if t != nil {
+		t.clientTrust.Store(s)
+	}
+}
+
+// ClientTrust returns the certificate of the client; nil before one was opened.
+func (t *Table) ClientTrust() *trust.Source { return t.clientTrust.Load() }
 
 // Pairs returns the connections of the process's metaservers; nil if t is nil.
 func (t *Table) Pairs() *connpair.Table {

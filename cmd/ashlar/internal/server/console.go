@@ -101,16 +101,9 @@ func (s *runningServer) startConsole(ctx context.Context, c *client.Client) erro
 	return err
 }
 
-// openBlockservers returns a client with the machine's login, which is closed when ctx ends. It returns nil if the login
-// cannot be read.
+// openBlockservers returns a client with the machine's login, which is closed when ctx ends.
 func (s *runningServer) openBlockservers(ctx context.Context, c *client.Client) *rpc.Client {
-	path, _ := s.machine.Disks().FindLogin()
-	certificate, err := trust.OpenFiles(s.machine.Disks().LoginFiles(path), nil)
-	if err != nil {
-		s.logger.Warn("the console cannot list the disks of nodes, because the machine's login cannot be read", "error", err)
-		return nil
-	}
-	nodes := rpc.NewClient(rpc.ClientConfig{Cluster: c.Cluster(), Timeout: diskListTimeout, Trust: certificate, Servers: trust.Block})
+	nodes := rpc.NewClient(rpc.ClientConfig{Cluster: c.Cluster(), Timeout: diskListTimeout, Trust: s.machine.Trust(), Servers: trust.Block})
 	context.AfterFunc(ctx, nodes.Close)
 	return nodes
 }

@@ -183,11 +183,27 @@ func (m *Machine) logInWith(ctx context.Context, token string, d *disks.Disk, no
 	if err := m.disks.Update(func(r *disks.Record) { r.LoginDisk = "" }); err != nil {
 		return err
 	}
-	if err := m.disks.SaveLogin(f); err != nil || d == nil {
+	if err := m.saveLogin(f); err != nil || d == nil {
 		return err
 	}
 	return m.disks.Update(func(r *disks.Record) { r.LoginDisk = d.ID })
 }
+
+// saveLogin saves a login, and makes the machine's client use it at once. The client would otherwise watch only its
+// first file, whose disk may have failed.
+func (m *Machine) saveLogin(f *join.File) error {
+	if err := m.disks.SaveLogin(f); err != nil {
+		return err
+	}
+	path, _ := m.disks.FindLogin()
+	if source := m.Trust(); source != nil && path != "" {
+		source.ReadFrom(m.disks.LoginFiles(path))
+	}
+	return nil
+}
+
+// Trust returns the login that the machine's client uses. It is set when AwaitClient returns.
+func (m *Machine) Trust() *trust.Source { return m.local.ClientTrust() }
 
 // OpenClientWithKey opens a client that connects with the machine's certificate, but has only the permissions of the
 // access key.
@@ -332,7 +348,7 @@ func (m *Machine) renewLogin(ctx context.Context) error {
 		return err
 	}
 	m.setServers(f.Servers)
-	return m.disks.SaveLogin(f)
+	return m.saveLogin(f)
 }
 
 // logInWithCA uses the CA in a local metaserver's folder to create a join token, and exchanges the token for a client
@@ -434,6 +450,11 @@ type sharedToken struct {
 // keepLogin renews the machine's client certificate, and keeps it bound to a working blockserver.
 func (m *Machine) keepLogin(ctx context.Context) error {
 	path, saved := m.disks.FindLogin()
+	// Metaservers accept the old login for a moment after its CA was dropped, also after a restart. To wait for their
+	// refusal would pass it on to S3 clients.
+	if m.hasAnotherCA(saved) {
+		return m.replaceLogin(ctx)
+	}
 	named := m.disks.Record().LoginDisk
 	var other *disks.Disk
 	var node protocol.ID
@@ -459,6 +480,20 @@ func (m *Machine) keepLogin(ctx context.Context) error {
 		return err
 	}
 	return m.logInWith(ctx, token, other, node.String())
+}
+
+// hasAnotherCA reports whether this machine runs metaservers, and none of them uses the CA that has issued the login.
+func (m *Machine) hasAnotherCA(login join.Saved) bool {
+	var sources []*trust.Source
+	m.mu.Lock()
+	for _, s := range m.metas {
+		if s != nil && s.Trust() != nil {
+			sources = append(sources, s.Trust())
+		}
+	}
+	m.mu.Unlock()
+	usesIssuer := func(s *trust.Source) bool { return trust.PinOf(s.Authorities()[0]) == login.Authority }
+	return len(sources) > 0 && !slices.ContainsFunc(sources, usesIssuer)
 }
 
 // refusePlainDisks returns the error for a new machine that has an unencrypted disk although its cluster requires
