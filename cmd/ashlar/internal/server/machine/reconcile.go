@@ -59,22 +59,27 @@ func (m *Machine) keepUp(ctx context.Context) {
 			said = time.Now()
 			m.log.Warn("this machine could not apply the cluster's state, and will retry", "error", err)
 		}
-		pause := reconcileEvery
-		if !isClosed(m.ready) && status != nil {
-			pause = startingEvery
-		} else if !isClosed(m.ready) {
-			pause = lastPause
-		}
-		if m.isOnlyMachine(status) { // Otherwise all machines would ask the leader at once.
-			pause = sleep.UntilTick(pause)
-		}
-		if !sleep.For(ctx, pause) {
+		if !sleep.For(ctx, m.choosePause(status)) {
 			return
 		}
 		if started && err == nil && !m.isOnlyMachine(status) {
 			m.awaitChange(ctx, status)
 		}
 	}
+}
+
+// choosePause returns the time until the next round. status is nil if this round has got none.
+func (m *Machine) choosePause(status *pb.ClusterStatus) time.Duration {
+	pause := reconcileEvery
+	if !isClosed(m.ready) && status != nil {
+		pause = startingEvery
+	} else if !isClosed(m.ready) {
+		pause = lastPause
+	}
+	if m.isOnlyMachine(status) { // Otherwise all machines would ask the leader at once.
+		return sleep.UntilTick(pause)
+	}
+	return pause
 }
 
 // awaitChange waits while this machine's own metaserver shows that another round would find the same status.
