@@ -115,6 +115,12 @@ func (l *gatewayLogin) checkFormerCluster(ctx context.Context) error {
 	if l.token == "" || !disks.Exists(l.path()) || l.process.FormerCluster().IsZero() {
 		return nil
 	}
+	// The record belongs to the gateway's address, at which another folder may have served last.
+	token, invalid := join.ParseToken(l.token)
+	saved, damaged := join.Load(l.path())
+	if invalid == nil && damaged == nil && saved.Authority == token.Pin {
+		return nil
+	}
 	return l.process.CheckJoin(ctx, l.process.FormerCluster(), []string{l.dir}, l.token)
 }
 

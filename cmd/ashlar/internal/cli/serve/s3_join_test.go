@@ -3,6 +3,7 @@ package serve
 import (
 	"crypto/tls"
 	"encoding/json"
+	"encoding/pem"
 	"errors"
 	"log/slog"
 	"net/http"
@@ -72,5 +73,14 @@ func TestAGatewayDoesNotLeaveItsClusterForTheTokenOfAnother(t *testing.T) {
 	}
 	if err := l.obtain(t.Context()); protocol.KindOf(err) != protocol.WrongCluster || !strings.Contains(err.Error(), "the data in "+l.dir) {
 		t.Errorf("with its certificate: %v", err)
+	}
+	// Any leaf will do, followed by the CA that has made the token.
+	leaf, err := os.ReadFile(trusttest.New(t).Issue(trust.Client).Cert)
+	ofOther := append(leaf, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: other.Certificate().Raw})...)
+	if err := errors.Join(err, join.WriteSecret(l.path(), ofOther)); err != nil {
+		t.Fatal(err)
+	}
+	if err := l.checkFormerCluster(t.Context()); err != nil {
+		t.Errorf("with a folder of the token's cluster: %v", err)
 	}
 }
