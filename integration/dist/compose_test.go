@@ -30,7 +30,7 @@ func TestComposeThreeMachines(t *testing.T) { testCompose(t, "three-machines.yam
 // readCompose returns the containers of a file with these variables, sorted by the names of their services.
 func readCompose(ctx context.Context, t *testing.T, file string, env ...string) (containers []container, err error) {
 	t.Helper()
-	cmd := exec.CommandContext(ctx, findCondaTool(t, "docker-compose"),
+	cmd := exec.CommandContext(limitStep(ctx, t), findCondaTool(t, "docker-compose"),
 		"--env-file", "/dev/null", "--file", repository+"/deploy/compose/"+file, "config", "--format", "json")
 	cmd.Env = append(env, "HOME="+t.TempDir(), "ASHLAR_IMAGE="+image)
 	text, err := output(cmd)

@@ -47,7 +47,7 @@ func startKubernetes(ctx context.Context, t *testing.T) *kubernetes {
 	k.serve("kube-apiserver", "--etcd-servers http://127.0.0.1:2379 --bind-address 127.0.0.1 --advertise-address 127.0.0.1 --endpoint-reconciler-type none "+
 		"--cert-dir . --token-auth-file tokens.csv --service-cluster-ip-range 10.96.0.0/24 "+
 		"--authorization-mode RBAC --service-account-issuer "+kubernetesIssuer+" --service-account-key-file accounts.key --service-account-signing-key-file accounts.key")
-	wait.Within(t, ctx, "the API server", func() bool {
+	wait.Within(t, limitStep(ctx, t), "the API server", func() bool {
 		_, err := output(k.command("kubectl", "get --raw /readyz"))
 		return err == nil
 	})
@@ -63,7 +63,11 @@ func (k *kubernetes) write(name, text string) {
 
 // command prepares a program that knows only this API server.
 func (k *kubernetes) command(program, args string) *exec.Cmd {
-	cmd := exec.CommandContext(k.ctx, findCondaTool(k.t, program), strings.Fields(args)...)
+	return k.commandWithin(limitStep(k.ctx, k.t), program, args)
+}
+
+func (k *kubernetes) commandWithin(ctx context.Context, program, args string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, findCondaTool(k.t, program), strings.Fields(args)...)
 	cmd.Dir, cmd.Env = k.dir, []string{"HOME=" + k.dir, "KUBECONFIG=" + filepath.Join(k.dir, "kubeconfig")}
 	cluster.EndWithTest(cmd)
 	return cmd
@@ -89,7 +93,7 @@ func (k *kubernetes) secret(name string) map[string][]byte {
 func (k *kubernetes) serve(program, args string) {
 	k.t.Helper()
 	var log strings.Builder
-	cmd := k.command(program, args)
+	cmd := k.commandWithin(k.ctx, program, args)
 	cmd.Stderr = &log
 	check(k.t, cmd.Start())
 	k.t.Cleanup(func() {

@@ -128,7 +128,7 @@ const onlyThrowaway = "test -e /run/throwaway; "
 // try runs a script as root. args are its $1 and so on.
 func (m *machine) try(script string, args ...string) (string, error) {
 	line := []string{"--target", m.systemd, "--mount", "--pid", "--net", "--uts", "--ipc", "--cgroup", "bash", "-o", "pipefail", "-ec", onlyThrowaway + script, "bash"}
-	cmd := exec.CommandContext(m.ctx, "nsenter", append(line, args...)...)
+	cmd := exec.CommandContext(limitStep(m.ctx, m.t), "nsenter", append(line, args...)...)
 	cmd.Env = []string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=" + m.home, "LC_ALL=C"}
 	return output(cmd)
 }
@@ -162,7 +162,7 @@ func (m *machine) await(script string, args ...string) {
 			m.t.Log(err)
 		}
 	}()
-	wait.Within(m.t, m.ctx, script, func() bool {
+	wait.Within(m.t, limitStep(m.ctx, m.t), script, func() bool {
 		if _, failed := m.try(script, args...); m.ctx.Err() == nil {
 			err = failed
 		}

@@ -28,6 +28,7 @@ const (
 	image   = "ashlar:" + version
 	// imagePrefix is where the released chart expects the image.
 	imagePrefix = "localhost:5000/storage"
+	stepTimeout = 5 * time.Minute
 )
 
 func TestMain(m *testing.M) { os.Exit(releaseAndRun(m)) }
@@ -57,13 +58,8 @@ func releaseAndRun(m *testing.M) int {
 	return machines.Main(m.Run)
 }
 
-// begin skips a test that cannot run, and bounds the others.
+// begin skips a test that cannot run.
 func begin(t *testing.T) context.Context {
-	t.Helper()
-	return beginWithin(t, 5*time.Minute)
-}
-
-func beginWithin(t *testing.T, limit time.Duration) context.Context {
 	t.Helper()
 	tier.Need(t, tier.Full)
 	cluster.SkipRaced(t)
@@ -71,7 +67,13 @@ func beginWithin(t *testing.T, limit time.Duration) context.Context {
 		t.Skip(err)
 	}
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	return t.Context()
+}
+
+// limitStep bounds one command or wait. A limit for a whole test would end one that is only slow, because a busy machine
+// stretches each of its many steps.
+func limitStep(ctx context.Context, t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }

@@ -80,7 +80,7 @@ func (m minioMachines) start(s minioSetup) {
 // awaitWhileRunning repeats a script until it succeeds, and fails the test if the container's process exits first.
 func (m minioMachines) awaitWhileRunning(pid string, on *machine, script string) {
 	on.t.Helper()
-	wait.Within(on.t, on.ctx, script, func() bool {
+	wait.Within(on.t, limitStep(on.ctx, on.t), script, func() bool {
 		_, err := on.try(script)
 		if err != nil && !m.server.succeeds("test -e /proc/"+pid) {
 			on.t.Fatal("the container has exited, or the time is up: ", err)

@@ -67,7 +67,7 @@ func (s *startups) measure(ctx context.Context, t *testing.T) {
 	cluster.EndWithTest(server)
 	client := s3test.Client{Endpoint: "http://" + addresses[0], Key: key, Unsigned: true}
 	put := func(path string, body []byte) bool {
-		response, err := client.Do(ctx, s3test.Request{Method: http.MethodPut, Path: path, Body: body})
+		response, err := client.Do(limitStep(ctx, t), s3test.Request{Method: http.MethodPut, Path: path, Body: body})
 		return err == nil && response.Status == http.StatusOK
 	}
 	// Too large to be stored in the metadata, so the PUT needs all parts of either store.

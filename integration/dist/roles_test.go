@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/ashlar/ashlar/integration/tier"
 )
@@ -29,7 +28,7 @@ var (
 
 // TestSeparateRoles follows the page that deploys them, and then the page about blocks.
 func TestSeparateRoles(t *testing.T) {
-	ctx := beginWithin(t, 8*time.Minute)
+	ctx := begin(t)
 	for _, program := range []string{"apt", "jq", "b3sum"} {
 		tier.NeedProgram(t, program)
 	}

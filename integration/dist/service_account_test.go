@@ -28,7 +28,7 @@ func TestPodWithoutSecret(t *testing.T) {
 	k.run("tar", "-xf "+released(t, "ashlar_*_linux_*.tar.gz")+" --strip-components 1")
 	m := server.NewMachine(t, filepath.Join(k.dir, "ashlar"), nil)
 	started := m.Start("data", "--buckets", "backups,other")
-	follow := exec.CommandContext(ctx, "bash", "-euc", commands)
+	follow := exec.CommandContext(limitStep(ctx, t), "bash", "-euc", commands)
 	follow.Dir, follow.Env = m.Dir, append(slices.Clone(m.Env), "KUBECONFIG="+filepath.Join(k.dir, "kubeconfig"),
 		"PATH="+strings.Join([]string{k.dir, filepath.Dir(findCondaTool(t, "kubectl")), os.Getenv("PATH")}, ":"))
 	mustOutput(t, follow)

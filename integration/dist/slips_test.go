@@ -3,6 +3,7 @@
 package dist_test
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"regexp"
@@ -44,7 +45,8 @@ func TestSlipsWithServer(t *testing.T) {
 
 // testSlips goes through the chapters on one cluster for each seed. The first chapter deploys it.
 func testSlips(t *testing.T, chapters []chapter, isEncrypted func(seed uint64) bool) {
-	ctx := beginWithin(t, time.Duration(*slipSeeds)*storyTimeout)
+	ctx, cancel := context.WithTimeout(begin(t), time.Duration(*slipSeeds)*storyTimeout)
+	t.Cleanup(cancel)
 	chosen, err := regexp.Compile(*onlyChapters)
 	check(t, err)
 	first := chance.Seed(t)
