@@ -48,7 +48,7 @@ func TestRunSixProcesses(t *testing.T) {
 	}
 	cmd := exec.CommandContext(ctx, "bash", "-ec", "exec >log 2>&1\n"+regexp.MustCompile(`127\.0\.0\.1:74\d\d`).ReplaceAllStringFunc(commands, free))
 	cmd.Dir = t.TempDir()
-	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"), "XDG_CONFIG_HOME="+filepath.Join(cmd.Dir, "config"),
+	cmd.Env = append(cluster.Environment(filepath.Join(cmd.Dir, "config")), "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"),
 		// A metaserver without flags for its ports listens on these.
 		"ASHLAR_METASERVER_CLIENT_LISTEN="+free("127.0.0.1:7400"),
 		"ASHLAR_METASERVER_RAFT_LISTEN="+free("127.0.0.1:7410"),

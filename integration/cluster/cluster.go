@@ -159,7 +159,7 @@ func (c *Cluster) Client(ctx context.Context) (*client.Client, error) {
 // Command prepares an ashlar command for this cluster.
 func (c *Cluster) Command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, c.binary, args...)
-	cmd.Env = append(os.Environ(), "ASHLAR_ENDPOINTS="+strings.Join(c.Endpoints(), ","))
+	cmd.Env = append(Environment(filepath.Join(c.cfg.Dir, "commands.config")), "ASHLAR_ENDPOINTS="+strings.Join(c.Endpoints(), ","))
 	if c.cfg.Secrets != "" {
 		cmd.Env = append(cmd.Env, "ASHLAR_TLS_CERT="+c.loginFile(), "ASHLAR_TLS_KEY="+c.loginFile(), "ASHLAR_TLS_CA="+c.loginFile())
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
@@ -31,6 +32,10 @@ func PlainMain(run func(binary string) int) int {
 		return 1
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+	if err := replaceConfigFolder(filepath.Join(dir, "config")); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
 	binary, err := Build(dir, false)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -110,10 +110,7 @@ func (m *Member) Command(ctx context.Context, binary string) *exec.Cmd {
 	return cmd
 }
 
-// environment names a configuration folder of its own, because a server records its start there.
-func (m *Member) environment() []string {
-	return append(os.Environ(), "XDG_CONFIG_HOME="+m.logPath()+".config")
-}
+func (m *Member) environment() []string { return Environment(m.logPath() + ".config") }
 
 func (m *Member) machineCommand() []string {
 	if m.Machine == nil {

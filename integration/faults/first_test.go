@@ -95,7 +95,7 @@ func (f *first) start() (end func()) {
 		f.t.Fatal(err)
 	}
 	cmd := exec.CommandContext(f.ctx, binary, "metaserver", "--bootstrap", "--listen-first", "0s", "--dir", f.dir, "--client-listen", f.ports[0], "--raft-listen", f.ports[1], "--admin-listen", f.ports[2])
-	cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+f.log+".config")
+	cmd.Env = cluster.Environment(f.log + ".config")
 	cmd.Stdout, cmd.Stderr = log, log
 	cluster.EndWithTest(cmd)
 	if err := cmd.Start(); err != nil {

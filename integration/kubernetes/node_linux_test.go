@@ -143,7 +143,7 @@ func buildImage(ctx context.Context, t *testing.T, name, source string) string {
 	t.Helper()
 	dir := t.TempDir()
 	build := exec.CommandContext(ctx, "bash", "testdata/image", name, dir, source)
-	build.Env = append(os.Environ(), "PATH="+path)
+	build.Env = append(build.Environ(), "PATH="+path)
 	_, err := output(build)
 	check(t, err)
 	return filepath.Join(dir, "image.tar")

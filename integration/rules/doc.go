@@ -25,6 +25,7 @@
 //   - Documentation: every package opens with prose, and every exported name has a
 //     comment.
 //   - Sleeps: a test waits for a state, never for a time.
+//   - Environments: a process that a scenario starts has a configuration folder of its own.
 //   - Words: no file names a machine, a registry or an author.
 //   - Links: links in pages lead to existing files and headings.
 //   - References: files that comments and pages name exist.

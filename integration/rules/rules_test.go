@@ -215,6 +215,14 @@ func TestDocumentationReportsBadSource(t *testing.T) {
 	checkReports(t, CheckExportedComments(tree), "exported Exported", "exported Type", "exported Method", "exported Constant", "exported Third")
 }
 
+func TestEnvironments(t *testing.T) {
+	checkClean(t, CheckEnvironments(loadTree(t, root)))
+}
+
+func TestEnvironmentsReportsBadSource(t *testing.T) {
+	checkReports(t, CheckEnvironments(loadBad(t, "environments")), "bad_test.go:5")
+}
+
 func TestSleeps(t *testing.T) {
 	checkClean(t, CheckSleeps(loadTree(t, root)))
 }

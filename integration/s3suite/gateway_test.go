@@ -28,11 +28,11 @@ type operator struct {
 
 // environment leaves out the settings of this user's own clusters, S3 clients and proxies.
 func (o operator) environment() []string {
-	kept := slices.DeleteFunc(os.Environ(), func(one string) bool {
+	kept := slices.DeleteFunc(cluster.Environment(o.dir), func(one string) bool {
 		name, _, _ := strings.Cut(strings.ToUpper(one), "=")
 		return strings.HasPrefix(name, "ASHLAR_") || strings.HasPrefix(name, "AWS_") || strings.HasSuffix(name, "_PROXY")
 	})
-	return append(kept, "HOME="+o.dir, "XDG_CONFIG_HOME="+o.dir, "AWS_EC2_METADATA_DISABLED=true")
+	return append(kept, "HOME="+o.dir, "AWS_EC2_METADATA_DISABLED=true")
 }
 
 func (o operator) command(program string, arguments ...string) *exec.Cmd {

@@ -76,8 +76,7 @@ func (p *page) script(heading string) string {
 	return script
 }
 
-// command runs a script on a machine, or as the operator if on is nil. Each has its own configuration folder. Servers look
-// there for records of their address, and tests in other processes use the same addresses.
+// command runs a script on a machine, or as the operator if on is nil. Each has its own configuration folder.
 func (p *page) command(on *machines.Machine, script string) *exec.Cmd {
 	line, config := []string{"bash", "-ec", script}, filepath.Join(p.dir, "config")
 	if on != nil {
@@ -85,7 +84,7 @@ func (p *page) command(on *machines.Machine, script string) *exec.Cmd {
 	}
 	cmd := exec.CommandContext(p.ctx, line[0], line[1:]...)
 	cmd.Dir = p.dir
-	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"), "XDG_CONFIG_HOME="+config)
+	cmd.Env = append(cluster.Environment(config), "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"))
 	cluster.EndWithTest(cmd)
 	return cmd
 }

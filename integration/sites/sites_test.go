@@ -106,7 +106,7 @@ func (w *world) check(_ any, err error) {
 func (w *world) command(args ...string) *exec.Cmd {
 	words := slices.Concat(w.machine.EnterCommand(), []string{binary, "--connect-timeout", "1m"}, args)
 	cmd, home := exec.CommandContext(w.ctx, words[0], words[1:]...), w.TempDir()
-	cmd.Env = append(os.Environ(), "HOME="+home, "XDG_CONFIG_HOME="+home,
+	cmd.Env = append(cluster.Environment(home), "HOME="+home,
 		"ASHLAR_ENDPOINTS="+strings.Join(w.target.Endpoints(), ","), "ASHLAR_REPLICATE_FROM="+strings.Join(w.source.Endpoints(), ","))
 	return cmd
 }
