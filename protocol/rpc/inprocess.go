@@ -35,19 +35,20 @@ func (c *conn) exchangeInProcess(ctx context.Context, end time.Time, req *fastht
 	}
 	c.sent = 1
 	if c.inProcess == nil {
-		c.inProcess = new(fasthttp.RequestCtx)
+		c.inProcess, c.handlers = new(fasthttp.RequestCtx), make(chan func(), 1)
+		go runHandlers(c.handlers)
 	}
-	// The handler gets a copy and a goroutine, because it may outlast this call, as on a disk that hangs.
+	// The handler gets a copy and another goroutine, because it may outlast this call, as on a disk that hangs.
 	call, done := c.inProcess, make(chan struct{})
 	call.Init2(c.pair, debugLogger{s.cfg.Logger}, true)
 	req.Header.CopyTo(&call.Request.Header)
 	call.Request.SetBodyStream(bytes.NewReader(bytes.Clone(req.Body())), len(req.Body()))
-	go func() {
+	c.handlers <- func() {
 		defer s.inProcess.Done()
 		defer close(done)
 		defer c.pair.limited.Wait()
 		s.serveExchange(&exchange{server: s, http: call, isInProcess: true})
-	}()
+	}
 	timeout := time.NewTimer(time.Until(end))
 	defer timeout.Stop()
 	select {
@@ -71,6 +72,14 @@ func (c *conn) exchangeInProcess(ctx context.Context, end time.Time, req *fastht
 	call.Request.Reset()
 	call.Response.Reset()
 	return nil
+}
+
+// runHandlers serves the calls of one connection until that is closed. A goroutine for each call would spend a fifth of
+// a lookup on growing its stack.
+func runHandlers(handlers <-chan func()) {
+	for handle := range handlers {
+		handle()
+	}
 }
 
 // beginInProcess counts a request for which Shutdown must wait. It returns false once Shutdown has begun.

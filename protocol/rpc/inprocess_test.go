@@ -188,3 +188,17 @@ func TestARelayInTheProcessOnlyRelays(t *testing.T) {
 	}
 	_ = relayed.Close()
 }
+
+func TestTheGoroutineOfInProcessCallsEndsWithItsConnection(t *testing.T) {
+	b := newPairBed(t, ServerConfig{})
+	if err := b.send(t.Context(), protocol.PathPrepare, 3); err != nil {
+		t.Fatal(err)
+	}
+	handlers := b.client.hosts[b.leader].idle[0].handlers
+	b.client.Close()
+	select {
+	case <-handlers:
+	default:
+		t.Error("it still waits for calls")
+	}
+}

@@ -255,9 +255,10 @@ type conn struct {
 	// isRelayed: the other end of the socket is a relay, and not the server.
 	isRelayed bool
 	// pair is the server's end, if that is in this process. It is set after the first response. inProcess holds the
-	// server's copy of a request, and its response.
+	// server's copy of a request, and its response. handlers leads to the goroutine that serves it.
 	pair      *serverConn
 	inProcess *fasthttp.RequestCtx
+	handlers  chan func()
 
 	// used is set once the connection has carried a response. since is when it became idle.
 	used  bool
@@ -284,6 +285,10 @@ func newConn(nc net.Conn) *conn {
 func (c *conn) Close() error {
 	if c.unlink != nil {
 		c.unlink()
+	}
+	if c.handlers != nil {
+		close(c.handlers)
+		c.handlers = nil
 	}
 	return c.Conn.Close()
 }
