@@ -85,6 +85,11 @@ func (j *judge) judgeLatency() {
 	for _, l := range filter(j.Links, func(l Link) bool { return l.RoundTrip >= maxRoundTrip }) {
 		what := "a round trip to " + l.Machine + " takes " + formatRoundTrip(l.RoundTrip) + ", and servers need less than " + formatRoundTrip(maxRoundTrip)
 		j.explainMachine(l.Machine)
+		for _, n := range j.nodes() { // A separate blockserver names no machine.
+			if hostport.Host(n.GetAddress()) == hostport.Host(l.Address) {
+				j.explain(machineSubject(l.Machine), Disk{Node: n.GetNode()})
+			}
+		}
 		if j.isMissedByLeader() {
 			j.explainServer()
 		}

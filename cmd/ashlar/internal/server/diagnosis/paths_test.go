@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -52,6 +53,16 @@ func TestALongRoundTripExplainsTheTimeouts(t *testing.T) {
 	found := merge(with(site(3, 1), atDistance(1200*time.Millisecond)))
 	if !advice.LatencyTooHigh.Is(found[0]) || !strings.Contains(found[0].GetWhat(), "1200 ms") || findBlamed(found) != "" {
 		t.Errorf("at 1200 ms: %v", found)
+	}
+	separateRoles := func(f *Facts) {
+		f.Role, f.IsCurrent, f.Status.Nodes[1].Zone = Metaserver, false, "office"
+		for _, m := range f.Status.Members {
+			m.Machine = ""
+		}
+	}
+	found = merge(with(site(3, 1), atDistance(1200*time.Millisecond), separateRoles))
+	if !slices.ContainsFunc(found, advice.LatencyTooHigh.Is) || findBlamed(found) != "" {
+		t.Errorf("separate roles at 1200 ms: %v", found)
 	}
 	for name, f := range map[string]Facts{
 		"400 ms":    with(site(3, 1), atDistance(400*time.Millisecond)),
