@@ -192,7 +192,7 @@ func cutPower(t *testing.T, test powerCut) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(c.Stop)
+	c.StopAfter(t)
 	if test.prepare != nil {
 		test.prepare(ctx, c)
 	}

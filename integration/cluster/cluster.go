@@ -251,8 +251,8 @@ func (c *Cluster) Stop() {
 
 func (c *Cluster) logTails() string {
 	var b strings.Builder
-	for _, m := range c.Members() {
-		fmt.Fprintf(&b, "\n--- %s ---\n%s", m.Name, m.LogTail())
+	for _, m := range append(c.Members(), c.Gateways...) {
+		fmt.Fprintf(&b, "\n--- %s, %s ---\n%s", m.Name, m.describeProcess(), m.LogTail())
 	}
 	return b.String()
 }

@@ -87,8 +87,19 @@ func StartTest(t *testing.T, cfg Config) (*Cluster, context.Context) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(c.Stop)
+	c.StopAfter(t)
 	return c, ctx
+}
+
+// StopAfter stops the cluster when the test ends. If the test has failed, it first prints the ends of all logs, because
+// their folder goes with the test.
+func (c *Cluster) StopAfter(t testing.TB) {
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(c.logTails())
+		}
+		c.Stop()
+	})
 }
 
 // SkipRaced skips a scenario with real processes under the race detector. The servers are built without the detector,

@@ -225,12 +225,25 @@ func (m *Member) Pid() int {
 
 // LogTail returns the end of the member's log.
 func (m *Member) LogTail() string {
-	const most = 2000
+	const most = 8000
 	text, err := os.ReadFile(m.logPath())
 	if err != nil {
 		return err.Error()
 	}
 	return string(text[max(0, len(text)-most):])
+}
+
+// describeProcess says how the process has ended, because a signal leaves nothing in its log.
+func (m *Member) describeProcess() string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch {
+	case m.cmd == nil:
+		return "never started"
+	case m.running():
+		return "running"
+	}
+	return "ended with " + m.cmd.ProcessState.String()
 }
 
 func (m *Member) logPath() string { return filepath.Join(m.dir, m.Name+".log") }

@@ -90,14 +90,7 @@ func (s *store) startCluster(cfg cluster.Config) {
 	var err error
 	s.roles, err = cluster.Start(s.ctx, cfg)
 	must(s.t, err)
-	s.t.Cleanup(func() {
-		for _, m := range s.listMembers() {
-			if s.t.Failed() {
-				s.t.Logf("%s:\n%s", m.Name, m.LogTail())
-			}
-		}
-		s.roles.Stop()
-	})
+	s.roles.StopAfter(s.t)
 	s.connect()
 }
 

@@ -37,7 +37,7 @@ func TestMoveOpenCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(c.Stop)
+	c.StopAfter(t)
 	a := trusttest.New(t)
 	files := issueToServers(a, c)
 	shown := a.Issue(trust.Client)
@@ -74,7 +74,7 @@ func TestMoveToOwnAuthority(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(c.Stop)
+	c.StopAfter(t)
 	turnOnTLS(t, ctx, c)
 }
 
@@ -82,13 +82,6 @@ func TestMoveToOwnAuthority(t *testing.T) {
 // clients write and read. No operation fails. It returns a login.
 func turnOnTLS(t *testing.T, ctx context.Context, c *cluster.Cluster) trust.Files {
 	t.Helper()
-	t.Cleanup(func() {
-		for _, m := range c.Members() {
-			if t.Failed() {
-				t.Logf("%s:\n%s", m.Name, m.LogTail())
-			}
-		}
-	})
 	o := &own{page: &page{t: t, ctx: ctx, dir: t.TempDir()}}
 	restart := func(m *cluster.Member, seenWith trust.Files, flags ...string) {
 		t.Helper()

@@ -41,7 +41,7 @@ func TestUpgrade(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(c.Stop)
+	c.StopAfter(t)
 	before := map[string]string{"inline": "a few bytes", "one block": strings.Repeat("some text ", 20_000), "many blocks": strings.Repeat("a long text ", 500_000)}
 	write(t, ctx, c, before)
 
