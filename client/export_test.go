@@ -2,9 +2,14 @@ package client
 
 import (
 	"context"
+	"errors"
+	"net"
 	"time"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
 // SetKeepAlive sets how often a running upload sends a request to keep its session open.
@@ -15,6 +20,22 @@ func (c *Client) SetAbortTimeout(d time.Duration) { c.abortTimeout = d }
 
 // SetLateShard sets how long a put waits for the last shards of a stripe before it stores copies instead.
 func (c *Client) SetLateShard(d time.Duration) { c.fleet.LateShard = d }
+
+// LiftDialTimeout lets a connection to a blockserver take as long as its request may, instead of rpc.DialTimeout.
+func (c *Client) LiftDialTimeout() { c.fleet.SetDoer(patientDialer{c.nodes}) }
+
+type patientDialer struct{ *rpc.Client }
+
+func (d patientDialer) Do(ctx context.Context, addr, path string, req *fasthttp.Request, resp *fasthttp.Response) error {
+	for {
+		err := d.Client.Do(ctx, addr, path, req, resp)
+		failed, _ := errors.AsType[*net.OpError](err)
+		isDialTimeout := failed != nil && failed.Op == "dial" && failed.Timeout()
+		if !isDialTimeout || ctx.Err() != nil {
+			return err
+		}
+	}
+}
 
 // RenewAround renews an object with a new number of copies. Between the lookup and the
 // commit it calls happens.

@@ -36,11 +36,12 @@ func newStripeWorld(t *testing.T) *world {
 	return w
 }
 
-// openForStripes opens a client that does not fall back to copies when a busy machine delays a shard.
+// openForStripes opens a client that does not fall back to copies when a busy machine delays a connection or a shard.
 func (w *world) openForStripes(cfg client.Config) *client.Client {
 	cfg.ExchangeTimeout = time.Minute
 	c := w.Open(cfg)
 	c.SetLateShard(time.Minute)
+	c.LiftDialTimeout()
 	return c
 }
 

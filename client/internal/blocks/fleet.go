@@ -122,6 +122,9 @@ func NewFleet(cfg Config) *Fleet {
 	return f
 }
 
+// SetDoer replaces Config.Doer. Tests may call it before the first request.
+func (f *Fleet) SetDoer(d Doer) { f.cfg.Doer = d }
+
 // Close waits until background uploads and reports are done or ctx is done, and then cancels
 // those that still run. No other call may be running or follow.
 func (f *Fleet) Close(ctx context.Context) {
