@@ -6,7 +6,6 @@ import (
 	"net"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -41,25 +40,14 @@ func TestALateMemberCatchesUpOnASlowLink(t *testing.T) {
 		timeout = time.Second // the timeout of a call, which is enough for 4 MiB
 		entries = 64
 	)
-	var lateAddress atomic.Value
-	g := newGroup(t, 3, func(c *Config) {
-		c.DialTimeout = timeout
-		inner := c.dial
-		c.dial = func(ctx context.Context, a string) (net.Conn, error) {
-			conn, err := inner(ctx, a)
-			if err == nil && lateAddress.Load() == a {
-				return &narrow{conn, rate}, nil
-			}
-			return conn, err
-		}
-	})
-	l := g.leader()
-	m := g.others(l)[0]
-	m.kill()
-	lateAddress.Store(m.address)
+	g := newGroup(t, 3, func(c *Config) { c.DialTimeout = waitTimeout })
+	late := g.others(g.leader())[0]
+	lateAddress := late.address
+	late.kill()
 	value := strings.Repeat("x", 3000)
-	first, _ := l.logs.LastIndex()
+	first, _ := g.leader().logs.LastIndex()
 	wait.Until(t, "many large entries", func() bool {
+		l := g.leader()
 		var all sync.WaitGroup
 		for i := range 4 * MaxBatch {
 			all.Go(func() { _, _ = l.Propose(testContext(t), putCommand(fmt.Sprint(i), value)) })
@@ -68,10 +56,30 @@ func TestALateMemberCatchesUpOnASlowLink(t *testing.T) {
 		last, _ := l.logs.LastIndex()
 		return last >= first+entries
 	})
-	m.start()
+
+	// The short timeout begins only now. On a busy machine it also ends calls to the other member, and raft then pauses them.
+	l := g.leader()
+	other := g.others(l)[0]
+	l.kill()
+	other.kill()
+	g.tweak = func(c *Config) {
+		c.DialTimeout = timeout
+		inner := c.dial
+		c.dial = func(ctx context.Context, a string) (net.Conn, error) {
+			conn, err := inner(ctx, a)
+			if err == nil && a == lateAddress {
+				return &narrow{conn, rate}, nil
+			}
+			return conn, err
+		}
+	}
+	l.start()
+	other.start()
+	l.winAndWrite()
+	late.start()
 	last, _ := l.logs.LastIndex()
 	wait.Until(t, "the late member has the leader's entries", func() bool {
-		at, _ := m.logs.LastIndex()
+		at, _ := late.logs.LastIndex()
 		return at >= last
 	})
 }
