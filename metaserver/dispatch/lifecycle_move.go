@@ -25,7 +25,7 @@ func spareUnmoved(r state.Reader, bucket string, page *state.ExpiryPage) error {
 	}
 	var owned []state.Expiry
 	for _, e := range page.Due {
-		if isOwned, err := isAshlars(r, passed, e); err != nil {
+		if isOwned, err := staysAshlars(r, passed, e); err != nil {
 			return err
 		} else if isOwned {
 			owned = append(owned, e)
@@ -44,8 +44,8 @@ func readPassed(r state.Reader) (movemark.Passed, error) {
 	return movemark.ReadPassed(content), err
 }
 
-// isAshlars reports whether the name stays Ashlar's after e has expired.
-func isAshlars(r state.Reader, passed movemark.Passed, e state.Expiry) (bool, error) {
+// staysAshlars reports whether the name stays Ashlar's after e has expired.
+func staysAshlars(r state.Reader, passed movemark.Passed, e state.Expiry) (bool, error) {
 	if e.Action == pb.ExpiryAction_EXPIRY_ACTION_UPLOAD {
 		return true, nil
 	}
@@ -57,14 +57,8 @@ func isAshlars(r state.Reader, passed movemark.Passed, e state.Expiry) (bool, er
 		}
 		has[kind] = mark != nil
 	}
-	switch {
-	case has[movemark.Taken]:
-		return true, nil
-	case has[movemark.Kept]:
-		return false, nil
-	case passed.Includes(e.Bucket, e.Name):
-		return true, nil
-	}
+	name := movemark.Name{IsTaken: has[movemark.Taken], IsKept: has[movemark.Kept], IsPassed: passed.Includes(e.Bucket, e.Name)}
 	// A client's object without a mark has a name that MinIO lacks. After an overwrite, MinIO's object would come back.
-	return e.Imported == nil && !has[movemark.Overwritten], nil
+	isOnlyInAshlar := e.Imported == nil && !has[movemark.Kept] && !has[movemark.Overwritten]
+	return name.IsAshlars() || isOnlyInAshlar, nil
 }

@@ -77,10 +77,8 @@ func newBucket(name string) *bucket {
 // isAshlars applies the rule as it was at a step, when the cursor was at passed. It does not know which names MinIO lacks.
 func (b *bucket) isAshlars(name string, passed Position, step uint64) bool {
 	k := b.marks[name]
-	if k.since != 0 && k.since <= step {
-		return true
-	}
-	return k.kinds&kept == 0 && passed.hasPassed(b.name, name)
+	wasGiven := k.since != 0 && k.since <= step
+	return movemark.Name{IsTaken: wasGiven, IsKept: k.kinds&kept != 0, IsPassed: passed.hasPassed(b.name, name)}.IsAshlars()
 }
 
 // isAshlars needs mu.

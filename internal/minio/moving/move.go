@@ -20,7 +20,7 @@ import (
 type Position struct{ Bucket, Name string }
 
 func (p Position) hasPassed(bucket, name string) bool {
-	return bucket < p.Bucket || bucket == p.Bucket && name <= p.Name
+	return movemark.Passed(p).Includes(bucket, name)
 }
 
 // Config describes a move.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/ashlar/ashlar/internal/minio/miniofolder"
+	"github.com/ashlar/ashlar/internal/minio/movemark"
 )
 
 // maxTakes bounds the names that are copied for clients at once. Further requests wait.
@@ -136,8 +137,8 @@ func (m *Move) needsMark(b *bucket, name string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	k := b.marks[name].kinds
-	isPassed := k&kept == 0 && m.passed.hasPassed(b.name, name)
-	return m.buckets[b.name] == b && k&taken == 0 && !isPassed
+	stored := movemark.Name{IsTaken: k&taken != 0, IsKept: k&kept != 0, IsPassed: m.passed.hasPassed(b.name, name)}
+	return m.buckets[b.name] == b && !stored.IsAshlars()
 }
 
 func (m *Move) hasMark(b *bucket, name string, k kind) bool {
