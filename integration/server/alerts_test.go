@@ -265,8 +265,8 @@ func TestAlertsLeadToHelp(t *testing.T) {
 	}
 	// No alert says that a whole cluster is lost. The page on restores leads on to that on exports.
 	linked["../../docs/recover/export.md"] = strings.Contains(readFile(t, "../../docs/recover/restore.md"), "](export.md")
-	// The finding move-blocked links to the page on the move.
-	linked["../../docs/recover/minio.md"] = strings.Contains(readFile(t, "../../docs/start/from-minio.md"), "](../recover/minio.md")
+	// The alert for all other findings leads to their list, and that of a blocked move leads on.
+	linked["../../docs/recover/minio.md"] = strings.Contains(readFile(t, "../../docs/reference/findings.md"), "](../recover/minio.md")
 	linked["../../docs/recover/attack.md"] = true // To the cluster, an attack with a valid key is no fault.
 	pages, _ := filepath.Glob("../../docs/recover/*.md")
 	for _, page := range pages {

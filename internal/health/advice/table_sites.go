@@ -58,7 +58,7 @@ var (
 		remedy: "Nothing. `ashlar minio move resume` ends a pause.",
 	})
 	MoveBlocked = define(Kind{
-		code: "move-blocked", severity: warning, topic: topicSites, page: "start/from-minio.md#if-the-move-is-blocked", losesData: true,
+		code: "move-blocked", severity: warning, topic: topicSites, page: "recover/minio.md#if-the-move-is-blocked", losesData: true,
 		cause:  "The move from MinIO lacks space, a drive or a key, or cannot read some objects. Clients are served.",
 		remedy: "Fix the cause, or make one of the offered choices with `ashlar minio move`.",
 	})
