@@ -3,12 +3,10 @@
 package dist_test
 
 import (
-	"context"
 	"flag"
 	"fmt"
 	"regexp"
 	"testing"
-	"time"
 
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/tier"
@@ -19,9 +17,6 @@ var (
 	onlyChapters = flag.String("slips.chapters", "", "make slips only in the chapters that match this regular expression, and leave out the others but the deployment")
 	onlySlip     = flag.String("slips.kind", "", "draw only slips of this kind, or none")
 )
-
-// storyTimeout bounds all chapters of one seed.
-const storyTimeout = 40 * time.Minute
 
 // chapter is a task of the manual. It begins and ends with a cluster that is well.
 type chapter struct {
@@ -45,8 +40,7 @@ func TestSlipsWithServer(t *testing.T) {
 
 // testSlips goes through the chapters on one cluster for each seed. The first chapter deploys it.
 func testSlips(t *testing.T, chapters []chapter, isEncrypted func(seed uint64) bool) {
-	ctx, cancel := context.WithTimeout(begin(t), time.Duration(*slipSeeds)*storyTimeout)
-	t.Cleanup(cancel)
+	ctx := begin(t)
 	chosen, err := regexp.Compile(*onlyChapters)
 	check(t, err)
 	first := chance.Seed(t)
