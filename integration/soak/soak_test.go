@@ -57,6 +57,8 @@ type soak struct {
 	periods    []period
 	// rotted is when the test has damaged files. Their alert then lasts for hours.
 	rotted time.Time
+	// encrypted is when the last plain disk has left. From the upgrade until then, the cluster rightly warns of them.
+	encrypted time.Time
 }
 
 func TestSoak(t *testing.T) {
@@ -98,6 +100,7 @@ func TestSoak(t *testing.T) {
 		s.rotted = time.Now()
 		s.rotBackup() // The manifests on the old disks are not encrypted.
 		s.encrypt()
+		s.encrypted = time.Now()
 		s.startReplicator()
 	})
 	s.runAt(8, period{Name: "a disk is lost", isOutage: true, alerts: []string{"AshlarBlockserverDown"}}, func() {

@@ -106,7 +106,7 @@ func (w *watcher) fetch(query string, begin, end time.Time) (lines []line) {
 }
 
 func selectAlerts(state string) string {
-	return `group by (alertname, job, severity) (ALERTS{alertstate="` + state + `"})`
+	return `group by (alertname, job, severity, code) (ALERTS{alertstate="` + state + `"})`
 }
 
 func (w *watcher) checkTargets() error {
@@ -138,7 +138,8 @@ func (w *watcher) checkAlerts(s *soak) {
 		}
 		for _, at := range l.points {
 			isRot := l.labels["alertname"] == "AshlarBitRot" && at.time.After(s.rotted)
-			if !isRot && !slices.ContainsFunc(s.periods, func(p period) bool { return p.isOutage && p.covers(at) }) {
+			isHalfEncrypted := l.labels["code"] == "plain-folders" && at.time.Before(s.encrypted)
+			if !isRot && !isHalfEncrypted && !slices.ContainsFunc(s.periods, func(p period) bool { return p.isOutage && p.covers(at) }) {
 				s.Errorf("%s fires after %v, without an outage", l.Name, at.time.Sub(s.begin).Round(time.Second))
 				break
 			}
@@ -146,6 +147,11 @@ func (w *watcher) checkAlerts(s *soak) {
 	}
 	if *length < shortestJudged {
 		fired = w.fetch(selectAlerts("pending"), s.begin, s.end)
+		// These may fire in a long soak.
+		for _, l := range fired {
+			first, last := l.points[0].time.Sub(s.begin), l.points[len(l.points)-1].time.Sub(s.begin)
+			s.Logf("%s is pending at %d points from %v to %v", l.Name, len(l.points), first.Round(time.Second), last.Round(time.Second))
+		}
 	}
 	for _, p := range s.periods {
 		for _, name := range p.alerts {
