@@ -281,7 +281,7 @@ groups:
             )
           )
           unless on (job, severity, code) ALERTS{alertname!="AshlarFinding"}
-          unless on (job, code) label_replace(group by (job) (ALERTS{alertname="AshlarDiskFull"}), "code", "work-waits-for-space", "", "")
+          unless on (job, code) label_replace(group by (job) (ALERTS{alertname=~"AshlarDiskFull|AshlarSpaceLow"}), "code", "work-waits-for-space", "", "")
           unless on (job, severity, code) label_replace(
             max by (job, severity, cause) (
               ashlar_meta_findings{cause!=""}

@@ -109,6 +109,7 @@ func listDays(a, b, c string) []day {
 		{"a link hinders the repair", minutes, []change{{"at_risk", "7xN"}, finding("blockserver-unreachable"), symptom("blocks-at-risk", "blockserver-unreachable")}, "Finding"},
 		{"a gateway cannot store", minutes, []change{finding("gateway-cut-off"), {`ashlar_s3_requests_total{code="ServiceUnavailable",job="ashlar"}`, "0+600xN"}}, "Finding"},
 		{"a node is full", minutes, []change{{"disk_full.*" + a, "1xN"}, finding("blockserver-full"), finding("work-waits-for-space")}, "DiskFull"},
+		{"all disks run full", hours, []change{{"blockserver_disk_free", "1e11xN"}, finding("work-waits-for-space")}, "SpaceLow"},
 		{"a move is paused", longDay, []change{{`ashlar_machine_findings{code="move-running",scope="paused",severity="note",job="ashlar"}`, "1xN"}}, "WorkPaused"},
 		{"the metaserver's disk is one of two", minutes, oneOfTwoDisks, "BlockserverDown"},
 		{"another metaserver is down too", minutes, slices.Concat(oneOfTwoDisks, down(b+"7430"), []change{finding("metaserver-silent")}), "BlockserverDown MetaserverDown"},
