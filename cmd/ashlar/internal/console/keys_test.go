@@ -54,7 +54,7 @@ func TestTheKeysOfSignInsAreHidden(t *testing.T) {
 	op.Post("/signin", "link", consoletest.TokenOf(link), "next", "/signin").Expect(200)
 	_, err = web.CreateLink(t.Context(), c.Client, c.URL)
 	must(t, err)
-	op.Get("/keys").Expect(200, "Not shown: 2 temporary keys").ExpectNo("/keys/view")
+	op.Get("/keys").Expect(200, "Not shown: 2 temporary keys", "can get it back for 30 days").ExpectNo("/keys/view")
 	op.Get("/keys?all=1").Expect(200, "console session you", "console sign-in").ExpectNo("Not shown")
 	op.Get("/keys?q=session").Expect(200, "console session you")
 
