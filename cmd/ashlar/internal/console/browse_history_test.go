@@ -85,7 +85,7 @@ func TestSnapshots(t *testing.T) {
 	s.awaitJobs()
 	s.expect("f/changed", "now", "f/new", "now", "same", "then")
 
-	s.Post(s.link(gone, "/object/restore")).Expect(200, "Restored")
+	s.Post(s.link(gone, "/object/restore")).Expect(200, "Restored", "A lifecycle rule may expire it again")
 	s.Post(s.url("/restore", "at", at, "prefix", "f/"), "confirm", "docs", "keep-new", "on").Expect(200)
 	s.awaitJobs()
 	s.expect("f/changed", "then", "f/gone", "then", "f/new", "now", "same", "then")

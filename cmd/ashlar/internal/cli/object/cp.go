@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/backup/carry"
@@ -180,6 +181,9 @@ func (f *treeFlags) copyWithin(ctx context.Context, a *app.App, from, to string)
 			return transfer.Summary{}, err
 		}
 		cmdutil.NoteNewBucket(ctx, a, cfg.Client, target.Bucket)
+		if !cfg.At.IsZero() {
+			warnOfExpiry(ctx, a, cfg.Client, query.Restored{Bucket: target.Bucket, Prefix: target.Below()})
+		}
 		return transfer.Copy(ctx, cfg, source, target)
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/backup/carry"
@@ -96,5 +97,16 @@ func (f *withinFlags) run(ctx context.Context, a *app.App, from, to string) erro
 		return f.at.ExplainMissing(ctx, c, source, err)
 	}
 	cmdutil.NoteLeftOut(a, path, carry.Count(client.LeftOut{}, leftOut))
+	if !at.IsZero() || f.versionID != "" {
+		warnOfExpiry(ctx, a, c, query.Restored{Bucket: target.Bucket, Prefix: target.Key, IsObject: true})
+	}
 	return printPut(a, o)
+}
+
+// warnOfExpiry names the lifecycle rules that select a copy of an earlier state. One of them may be why it was needed.
+func warnOfExpiry(ctx context.Context, a *app.App, c *client.Client, copied query.Restored) {
+	// A key that may copy need not be allowed to read the rules, and a dry run creates no bucket.
+	if warnings, err := query.ListExpiry(ctx, c, copied); err == nil {
+		cmdutil.PrintWarnings(a, warnings)
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/backup/pointintime"
@@ -35,6 +36,9 @@ func (f *withinFlags) runJob(ctx context.Context, a *app.App, from, to string) e
 		return err
 	}
 	cmdutil.NoteNewBucket(ctx, a, c, target.Bucket)
+	if !at.IsZero() {
+		warnOfExpiry(ctx, a, c, query.Restored{Bucket: target.Bucket, Prefix: target.Below()})
+	}
 	begun, kind := time.Now(), protocol.CopyJobKind(f.moves)
 	j, start := cmdutil.CopyJob{App: a, Client: c, Verb: cmdutil.CopyVerb{Doing: "copying", Does: "copies", Did: "copied"}}, c.CopyPrefix
 	if f.moves {

@@ -166,7 +166,7 @@ func restoreObject(r *web.Request) error {
 	if _, err := r.Client.Copy(r.Context(), from, bucket, name, replacing(replaces)); err != nil {
 		return explainChange(err, name)
 	}
-	return r.Done(web.BucketURL(bucket, "/object", "name", name), "Restored "+toastName(name))
+	return r.Done(web.BucketURL(bucket, "/object", "name", name), describeRestored(r, bucket, name))
 }
 
 // replacing returns a precondition for a put: the object must be at version v, or must not exist if v is zero.

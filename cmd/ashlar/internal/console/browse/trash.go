@@ -81,6 +81,11 @@ func undelete(r *web.Request) error {
 	if param(r, "from") == "trash" {
 		next = web.BucketURL(bucket, "/trash", "q", param(r, "q"))
 	}
+	return r.Done(next, describeRestored(r, bucket, name))
+}
+
+// describeRestored reports that an object is back, and whether a lifecycle rule selects it.
+func describeRestored(r *web.Request, bucket, name string) string {
 	said := "Restored " + toastName(name)
 	// The object becomes the current version, so rules for noncurrent ones do not select it.
 	if rules, err := query.ListExpiry(r.Context(), r.Client, query.Restored{Bucket: bucket, Prefix: name, IsObject: true}); err != nil {
@@ -88,7 +93,7 @@ func undelete(r *web.Request) error {
 	} else if len(rules) > 0 {
 		said += ". A lifecycle rule may expire it again"
 	}
-	return r.Done(next, said)
+	return said
 }
 
 func emptyTrash(r *web.Request) error {
