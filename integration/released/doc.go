@@ -22,7 +22,7 @@
 //	make build api
 //	integration/testdata/released/make bin/ashlar DIR
 //	bin/ashlar root-key new DIR/root.key
-//	touch DIR/has-level6 DIR/has-level7
+//	touch DIR/has-level6 DIR/has-level7 DIR/has-level8
 //	integration/testdata/released/server.py make bin/ashlar DIR
 //	integration/testdata/released/record DIR
 //

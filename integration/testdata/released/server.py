@@ -4,6 +4,7 @@ A SET with a file root.key, a key made for it alone, is encrypted and also has w
 A SET with a file has-level5 also has what level 5 keeps.
 A SET with a file has-level6 has that in the formats of level 6, and two exports; making it needs age-keygen.
 A SET with a file has-level7 also has two backups of the metadata that share parts. The newer one must still restore.
+A SET with a file has-level8 must also have kept the senders in its audit rows, the gaps in its versions, and its history of findings.
 
 server.py make BINARY SET   stores them, and writes SET/server.tar.zst and SET/server.json
 server.py check BINARY SET  opens them, and compares all that clients see with server.json
@@ -20,6 +21,7 @@ LEVEL4 = os.path.exists(f"{folder}/root.key")
 LEVEL5 = os.path.exists(f"{folder}/has-level5")
 LEVEL6 = os.path.exists(f"{folder}/has-level6")
 LEVEL7 = os.path.exists(f"{folder}/has-level7")
+LEVEL8 = os.path.exists(f"{folder}/has-level8")
 EXPORTS = {"plain": [], "age": ["--age-identity", "data/export.key"]}
 OWN_KEY = dict(SSECustomerAlgorithm="AES256", SSECustomerKey="k" * 32)
 work = tempfile.TemporaryDirectory()
@@ -198,6 +200,22 @@ def drill_stored_backup():
     ashlar("cluster", "drill", "stored-backup", "--recovery-key-file", "recovery.key")
 
 
+def check_level8():
+    row = json.loads(ashlar("audit", "--object", "dumps/monday", "--kind", "delete", "-o", "json"))
+    if [row.get(name) for name in ("for_key", "by_key_name", "client_from")] != [ROOT[0], "first key", "127.0.0.1"]:
+        sys.exit(f"the audit row does not name its sender: {row}")
+    # The versions were stored, and the history of findings began, before this delete.
+    deleted = datetime.datetime.fromtimestamp(row["at_unix_ms"] // 1000 + 1, datetime.timezone.utc)
+    if "ordner" not in ashlar("ls", "versions", "--at", deleted.isoformat()):
+        sys.exit(f"the versions do not show the bucket at {deleted}")
+    before = subprocess.run([binary, "ls", "versions", "--at", "2020-01-01"], capture_output=True, text=True).stderr
+    if "had no versioning yet" not in before:
+        sys.exit(f"the gap before the first version is not known: {before}")
+    history = json.loads(ashlar("doctor", "--since", "2020-01-01", "-o", "json"))
+    if not 0 < history["known_since_unix_ms"] < row["at_unix_ms"]:
+        sys.exit(f"the history of findings has begun again: {history}")
+
+
 def survey():
     seen = (survey_level4() if LEVEL4 else {}) | (survey_level5() if LEVEL5 else {}) | (survey_level6() if LEVEL6 else {})
     for bucket in ("versions", "locked", "plain", "plain-monday", "coded") + ("born", "dumps", "forked", "www") * LEVEL4 + ("large",) * LEVEL6:
@@ -247,6 +265,8 @@ try:
         make_level7()
     if mode == "check" and LEVEL7:
         drill_stored_backup()
+    if mode == "check" and LEVEL8:
+        check_level8()
     seen = survey()
     s3.put_object(Bucket="coded", Key="new", Body=os.urandom(40000)) if mode == "check" else None
 finally:
@@ -266,4 +286,4 @@ else:
             sys.exit(f"{name}: was {wanted.get(name)}, is {seen.get(name)}")
     print(f"{os.path.basename(folder)}: versions, locks, snapshot, policy, quota, keys and stripes are whole"
           + ", and so are encryption, users, forks and websites" * LEVEL4 + "; also large blocks, limits and exports" * LEVEL6
-          + ", and a backup in parts" * LEVEL7)
+          + ", and a backup in parts" * LEVEL7 + "; audit rows and histories too" * LEVEL8)
