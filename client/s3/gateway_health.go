@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/network/mtuprobe"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
 const healthOperation = "CheckHealth"
@@ -39,6 +39,9 @@ const (
 	// probeTimeout bounds one request for the cluster's status. It is short, so that a request stuck since an outage
 	// does not hide the recovery.
 	probeTimeout = 2 * time.Second
+	// slowProbe is how long a request for the status takes if the next one may well miss healthTimeout. It needs two
+	// round trips: to the leader, and from there to a majority.
+	slowProbe = 500 * time.Millisecond
 )
 
 // healthChecks has the condition that each path checks. nil means a liveness check: the gateway only has to respond.
@@ -106,9 +109,12 @@ func (q *request) checkHealth() error {
 }
 
 func (q *request) checkCluster(path string) error {
+	if q.gateway.client == nil {
+		return protocol.Errorf(protocol.Unavailable, "the gateway waits for the cluster; `ashlar status` shows why")
+	}
 	ctx, cancel := context.WithTimeout(q.ctx(), healthTimeout)
 	defer cancel()
-	status, err := q.gateway.prober.awaitStatus(ctx, q.gateway.client, &q.gateway.selfCheck)
+	status, err := q.gateway.prober.awaitStatus(ctx, q.gateway.client.Ask, &q.gateway.selfCheck)
 	if err != nil {
 		return err
 	}
@@ -131,7 +137,13 @@ func (q *request) checkCluster(path string) error {
 type statusProber struct {
 	mu      sync.Mutex
 	running *statusProbe
+	// slowStatus is the result of the last probe, if that was slow and has succeeded. slowAt is when it arrived.
+	slowStatus *pb.ClusterStatus
+	slowAt     time.Time
 }
+
+// askFunc is Client.Ask.
+type askFunc func(ctx context.Context, path string, req, ans rpc.Message) error
 
 // statusProbe is one request for the status of the cluster. The other fields are set before done is closed.
 type statusProbe struct {
@@ -140,12 +152,10 @@ type statusProbe struct {
 	err    error
 }
 
-// awaitStatus returns the status of the cluster, or fails when ctx is done. c is nil while there is no client.
-func (p *statusProber) awaitStatus(ctx context.Context, c *client.Client, check *selfCheck) (*pb.ClusterStatus, error) {
-	if c == nil {
-		return nil, protocol.Errorf(protocol.Unavailable, "the gateway waits for the cluster; `ashlar status` shows why")
-	}
-	shared := p.join(c, check)
+// awaitStatus returns the status of the cluster, or fails when ctx is done. Far from the leader, no response comes
+// in time, so the previous one counts.
+func (p *statusProber) awaitStatus(ctx context.Context, ask askFunc, check *selfCheck) (*pb.ClusterStatus, error) {
+	shared := p.join(ask, check)
 	select {
 	case <-shared.done:
 		if shared.err != nil {
@@ -153,13 +163,25 @@ func (p *statusProber) awaitStatus(ctx context.Context, c *client.Client, check 
 		}
 		return shared.status, nil
 	case <-ctx.Done():
+		if status := p.recallSlowStatus(); status != nil {
+			return status, nil
+		}
 		return nil, protocol.Errorf(protocol.Unavailable,
 			"the metaservers have not responded within %s; `ashlar status` shows which of them run", healthTimeout)
 	}
 }
 
+func (p *statusProber) recallSlowStatus() *pb.ClusterStatus {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if time.Since(p.slowAt) >= passMemory {
+		return nil
+	}
+	return p.slowStatus
+}
+
 // join returns the running probe, or starts one.
-func (p *statusProber) join(c *client.Client, check *selfCheck) *statusProbe {
+func (p *statusProber) join(ask askFunc, check *selfCheck) *statusProbe {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.running != nil {
@@ -175,7 +197,8 @@ func (p *statusProber) join(c *client.Client, check *selfCheck) *statusProbe {
 			// A small request would also pass a link that loses large packets.
 			q.Padding = make([]byte, mtuprobe.Size)
 		}
-		started.err = c.Ask(ctx, protocol.PathClusterStatus, q, started.status)
+		began := time.Now()
+		started.err = ask(ctx, protocol.PathClusterStatus, q, started.status)
 		if started.err != nil {
 			check.paddedStatus.Store(nil)
 		} else if q.Padding != nil {
@@ -183,7 +206,10 @@ func (p *statusProber) join(c *client.Client, check *selfCheck) *statusProbe {
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.running = nil
+		p.running, p.slowStatus = nil, nil
+		if started.err == nil && time.Since(began) >= slowProbe {
+			p.slowStatus, p.slowAt = started.status, time.Now()
+		}
 		close(started.done)
 	}()
 	return started
