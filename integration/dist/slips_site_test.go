@@ -87,7 +87,7 @@ func (s *site) install(h *host) {
 // send copies files from the operator's home folder to that of root on a machine.
 func (s *site) send(pattern string, to *host) {
 	s.t.Helper()
-	mustOutput(s.t, exec.CommandContext(s.ctx, "sh", "-ec", `cp -a /proc/$0/root$3/$1 /proc/$2/root$3/`, s.you.systemd, pattern, to.systemd, to.home))
+	mustOutput(s.t, exec.CommandContext(limitStep(s.ctx, s.t), "sh", "-ec", `cp -a /proc/$0/root$3/$1 /proc/$2/root$3/`, s.you.systemd, pattern, to.systemd, to.home))
 }
 
 // addHost boots a machine with empty disks, such as host4 at 10.0.0.4, and installs the units.
