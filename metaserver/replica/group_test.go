@@ -243,6 +243,16 @@ func (g *group) close() {
 		if m.running {
 			m.kill()
 		}
+		if g.t.Failed() && m.Replica != nil {
+			m.logLastHandover()
+		}
+	}
+}
+
+// logLastHandover explains a change of leader that a test did not expect.
+func (m *member) logLastHandover() {
+	if why, count := m.LastHandover(); count > 0 {
+		m.g.t.Logf("handover %d of %s: %s", count, m.name, why)
 	}
 }
 

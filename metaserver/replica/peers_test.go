@@ -93,6 +93,18 @@ func (m *member) awaitChecks(of string, count int) {
 	}
 }
 
+// awaitRoutineChecks waits until m checks its links seldom, and returns when it last had a reason for more.
+func (m *member) awaitRoutineChecks() (alerted time.Time) {
+	table := &m.watcher.peers
+	wait.Until(m.g.t, m.name+" checks seldom", func() bool {
+		table.mu.Lock()
+		defer table.mu.Unlock()
+		alerted = table.alerted
+		return !m.updateAlert(false)
+	})
+	return alerted
+}
+
 // awaitCutOff waits until m is cut off, and then for as many checks as a leader needs to step down.
 func (m *member) awaitCutOff() {
 	wait.Until(m.g.t, m.name+" is cut off", func() bool {
@@ -199,14 +211,22 @@ func TestALeaderThatLosesLargePacketsGivesWay(t *testing.T) {
 	}
 }
 
+// The leader notices the fault first, and must wait until the other follower has noticed it too.
 func TestAFollowerThatLosesLargePacketsIsNamed(t *testing.T) {
 	tier.Need(t, tier.Full)
 	t.Parallel()
-	g := newGroupWithPorts(t, nil)
+	// That wait is a multiple of Pace, but a check takes three seconds to stall at any Pace. So the test needs that of a server.
+	g := newGroupWithPorts(t, func(cfg *Config) { cfg.Pace = time.Second })
 	first := g.leader()
 	term := first.logs.Term()
+	for _, m := range g.others(first) {
+		m.awaitRoutineChecks()
+	}
+	first.awaitChecks("m1", 2) // Meanwhile, the followers make their last thorough checks.
 	g.net.narrow.Store("m1", true)
+	first.SuspectLinks()
 	wait.Until(t, "it counts as silent", func() bool { return errors.Is(first.CheckAnswers(t.Context(), "m1"), advice.ErrStalled) })
+	first.awaitChecks("m1", 2) // These outlast the leader's wait.
 	if err := first.CheckAnswers(t.Context(), "m2"); err != nil || first.logs.Term() != term {
 		t.Errorf("term %d is now %d; the healthy follower: %v", term, first.logs.Term(), err)
 	}
@@ -350,13 +370,7 @@ func TestLinksAreCheckedSeldomWhileNothingHappens(t *testing.T) {
 	// wakes reports whether do ends the rest, also if a busy machine stands still afterwards.
 	wakes := func(do func()) bool {
 		table := &m.watcher.peers
-		var before time.Time
-		wait.Until(t, "it checks seldom", func() bool {
-			table.mu.Lock()
-			defer table.mu.Unlock()
-			before = table.alerted
-			return !m.updateAlert(false)
-		})
+		before := m.awaitRoutineChecks()
 		do()
 		return wait.For(func() bool {
 			table.mu.Lock()
