@@ -121,7 +121,9 @@ func (o *operator) typeLines(lines ...line) {
 			o.insist(right)
 			o.repeat(right)
 		default:
-			o.slip(kind, wrong, right)
+			if o.slip(kind, wrong, right) {
+				right = o.allowForSlip(kind, wrong, right)
+			}
 			o.insist(right)
 		}
 	}
@@ -129,22 +131,18 @@ func (o *operator) typeLines(lines ...line) {
 
 // slip types a wrong line. If it is refused, the machine's services must be as before. If it starts a server, the
 // cluster gets an object, which must outlive the correction.
-func (o *operator) slip(kind string, wrong, right line) {
+func (o *operator) slip(kind string, wrong, right line) (hasWorked bool) {
 	o.t.Helper()
 	if strings.Contains(wrong.command, "FOREIGN-TOKEN") {
 		o.words["FOREIGN-TOKEN"] = o.foundForeignCluster(wrong.tokenRole())
 	}
 	if wrong.startedRole() == "" {
-		got := o.enter("wrong "+kind, wrong)
-		// The right line cannot correct a login on another machine, which goes stale when the CA is replaced.
-		if got.code == 0 && strings.HasPrefix(wrong.command, "ashlar login ") && wrong.prompt != right.prompt {
-			o.enter("", line{prompt: wrong.prompt, command: "ashlar logout"})
-		}
-		return
+		return o.enter("wrong "+kind, wrong).code == 0
 	}
 	h := o.hostOf(wrong)
 	settings, running := h.readSettings(), h.listRunning()
-	switch got := o.enter("wrong "+kind, wrong); {
+	got := o.enter("wrong "+kind, wrong)
+	switch {
 	case got.code == 0:
 		// If the right line keeps the new cluster, it need not print its tokens again.
 		if !strings.Contains(right.command, "--join") {
@@ -159,6 +157,31 @@ func (o *operator) slip(kind string, wrong, right line) {
 	case running != "" && !h.isLockedOut && h.listRunning() != running:
 		o.t.Errorf("%s is refused, and now %q runs instead of %q", wrong, h.listRunning(), running)
 	}
+	return got.code == 0
+}
+
+// allowForSlip deals with what a valid wrong line has done, if the right line cannot correct that. It returns the right
+// line with the outcome that it must have now.
+func (o *operator) allowForSlip(kind string, wrong, right line) line {
+	o.t.Helper()
+	words, isSameMachine := strings.Fields(wrong.command), wrong.prompt == right.prompt
+	switch {
+	case strings.HasPrefix(wrong.command, "ashlar login ") && !isSameMachine:
+		// This login would go stale when the CA is replaced.
+		o.enter("", line{prompt: wrong.prompt, command: "ashlar logout"})
+	case strings.HasPrefix(wrong.command, "ashlar rebuild ") && isSameMachine:
+		// The right line must not overwrite the file, and the later lines need its name.
+		o.insist(line{prompt: right.prompt, command: right.command, refusal: "ashlar: invalid-argument:"})
+		o.insist(line{prompt: right.prompt, command: "rm " + words[2]})
+	case strings.HasPrefix(wrong.command, "ashlar member remove ") && kind == "port":
+		// Each of its ports names a metaserver, so the right one is gone already.
+		right.refusal = "ashlar: not-found:"
+	case strings.HasPrefix(wrong.command, "ashlar member remove ") && kind == "host":
+		// Another metaserver is gone. Doctor brings it back, with a --join of its own choice.
+		address, _, _ := strings.Cut(words[3], ":")
+		delete(o.findHost(address).flags, "join")
+	}
+	return right
 }
 
 // repeat types a line again that has worked. Only `ashlar service` promises to succeed, and to restart nothing.
