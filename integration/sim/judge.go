@@ -40,7 +40,7 @@ func (f *facts) checkEntry(batch []proposal, results []*record.Result, objects m
 	members, cluster, stripes := f.members, f.cluster, f.stripes
 	f.readTruth()
 	f.checkAutomatic()
-	f.checkTrashTimes(batch)
+	f.checkTrashTimes(batch, results, cluster)
 	f.checkCount(batch, results)
 	f.checkVersions(batch)
 	f.checkBackups(batch, results, before)
@@ -332,7 +332,7 @@ func (f *facts) resetAfterRestore() {
 	f.checkVersions(nil)
 	f.resetBackups()
 	f.watermark = protocol.Version{}
-	f.checkTrashTimes(nil)
+	f.checkTrashTimes(nil, nil, f.cluster)
 	f.ahead = nil
 	for i := range f.rows {
 		f.hurt[i], f.promised[i], f.floors[i] = true, 0, protocol.Version{}

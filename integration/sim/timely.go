@@ -15,9 +15,10 @@ import (
 type deletion struct{ at, keep int64 }
 
 // checkTrashTimes checks that an object which a leader deletes from the trash was there for
-// the whole time that was promised. After a restore it is called without a batch and checks
+// the whole time that was promised. That time begins when the deletion was proposed, or later if
+// the log had counted further before the entry. After a restore it is called without a batch and checks
 // nothing then: an object that is in the trash again keeps the time of its first deletion.
-func (f *facts) checkTrashTimes(batch []proposal) {
+func (f *facts) checkTrashTimes(batch []proposal, results []*record.Result, before *record.Cluster) {
 	if f.w.shape.keepMs == 0 {
 		return
 	}
@@ -39,7 +40,9 @@ func (f *facts) checkTrashTimes(batch []proposal) {
 					known, was = f.deletions[key]
 				}
 				if !was {
-					known = deletion{f.countedTime(), t.DueUnixMs - max(t.DeletedUnixMs, 0)}
+					// An entry has several commands, which were proposed at different times.
+					at := max(f.findDeletion(t.Object, batch, results).at, f.countedTime(before))
+					known = deletion{at, t.DueUnixMs - max(t.DeletedUnixMs, 0)}
 				}
 				present[key], f.deletions[key] = known, known
 			}
@@ -88,13 +91,49 @@ func (f *facts) checkCount(batch []proposal, results []*record.Result) {
 	}
 }
 
-// countedTime returns the time up to which the log has counted. That is a little in the
-// past, because a command has the time when it was proposed, and is applied later.
-func (f *facts) countedTime() int64 {
-	if s := f.w.leader(); s != nil && s.term == f.cluster.LedTerm {
-		return min(f.w.now, s.since+int64(f.cluster.LedMs))
+// findDeletion returns the command of an entry that has moved an object to the trash.
+func (f *facts) findDeletion(o *pb.ObjectInfo, batch []proposal, results []*record.Result) proposal {
+	key, ended := trashKey(o.Bucket, o.Name, o.Version), f.readEnded(o)
+	for i, p := range batch {
+		// A move deletes its source after the version that it returns.
+		source := p.cmd.GetCommit().GetRemoves()
+		moves := source != nil && results[i].Kind == 0 && trashKey(source.Bucket, source.Name, source.Version) == key
+		if moves || !state.VersionFromPB(results[i].Version).Less(ended) {
+			return p
+		}
 	}
-	return f.w.now
+	f.w.fail("time", "%s is in the trash, and no command has deleted it", key)
+	return proposal{}
+}
+
+// readEnded returns the log version at which an object in the trash was deleted. No listing has
+// it, so this reads the rows of the object's name (state/core_tablekeys.go).
+func (f *facts) readEnded(o *pb.ObjectInfo) (ended protocol.Version) {
+	name := "t" + o.Bucket + "\x00" + o.Name
+	err := f.w.log.truth.table.Scan([]byte(name+"\x00"), []byte(name+"\x01"), func(_, value []byte) bool {
+		row := &record.Trashed{}
+		if row.UnmarshalVT(value) == nil && state.VersionFromPB(row.GetObject().GetVersion()) == state.VersionFromPB(o.Version) {
+			ended = state.VersionFromPB(row.Ended)
+		}
+		return ended.IsZero()
+	})
+	if ended.IsZero() {
+		f.w.fail("state", "the row of %s in the trash cannot be read: %v", trashKey(o.Bucket, o.Name, o.Version), err)
+	}
+	return ended
+}
+
+// countedTime returns the earliest time from which the log may go on counting. That is a little in the
+// past, because a command has the time when it was proposed, and is applied later.
+func (f *facts) countedTime(c *record.Cluster) int64 {
+	s := f.w.leader()
+	switch {
+	case s == nil:
+		return f.w.now
+	case s.term != c.LedTerm:
+		return s.since
+	}
+	return s.since + int64(c.LedMs)
 }
 
 // undeletes reports whether the same entry also restores an object of this name.
