@@ -126,8 +126,7 @@ func groupByKind(facts []string) []string {
 }
 
 // describe leaves out where the stores differ without a move: the codes for a lock and for a missing null version, the id in a
-// response about attributes, the headers for a null delete marker, and the header that MinIO omits when it removes a delete marker
-// while versioning is suspended.
+// response about attributes, and the headers for a null delete marker.
 func (s *side) describe(r request, got *s3test.Answer) []string {
 	if got.Code() == "NoSuchVersion" && r.hasAny("versionId=null") {
 		return []string{"404 NoSuchKey"}
@@ -137,10 +136,6 @@ func (s *side) describe(r request, got *s3test.Answer) []string {
 	}
 	if got.Status >= http.StatusMultipleChoices {
 		return []string{strings.TrimSpace(fmt.Sprint(got.Status, " ", got.Code()))}
-	}
-	namesVersion := slices.ContainsFunc(r.query, func(parameter string) bool { return strings.HasPrefix(parameter, "versionId=") })
-	if r.method == http.MethodDelete && namesVersion && strings.HasPrefix(r.path, "suspended/") {
-		got.Header.Del("X-Amz-Delete-Marker")
 	}
 	facts := []string{fmt.Sprint(got.Status)}
 	if id := got.Header.Get("X-Amz-Version-Id"); id == "" || id == "null" {

@@ -64,6 +64,7 @@ func TestHistoriesGoOnThroughTheMove(t *testing.T) {
 				h.compareAll()
 			}
 			h.deleteLocked()
+			h.deleteVersionsTwice("versioned/deleted")
 			h.takeSteps(steps)
 			h.order("free-", h.awaitBlocked("not enough free space"))
 			for i, limit := range h.drawLimits(holds) {
@@ -82,6 +83,7 @@ func TestHistoriesGoOnThroughTheMove(t *testing.T) {
 			}
 			h.finish(steps)
 			h.compareAll()
+			h.deleteVersionsTwice("versioned/a", "suspended/a", "suspended/deleted", "plain/empty")
 			h.expectEqual(h.observeSettings(h.here.Endpoint), h.observeSettings(h.there.Endpoint))
 			t.Logf("requests that met unmoved names: %+v", h.met)
 			if least := holds * steps / 20; h.met.reads < 3*least || h.met.listings < least || h.met.changes < least || h.met.interrupted < holds {
@@ -249,6 +251,18 @@ func (h *history) deleteLocked() {
 	}
 }
 
+// deleteVersionsTwice is no random step, because those rarely delete a version that is already gone.
+func (h *history) deleteVersionsTwice(paths ...string) {
+	for _, path := range paths {
+		for _, id := range h.versions[path] {
+			r := change(http.MethodDelete, path, "versionId="+id)
+			h.compare(r)
+			h.compare(r)
+		}
+		h.compare(listNear(path))
+	}
+}
+
 func (h *history) takeSteps(count int) {
 	for range count {
 		for _, r := range h.drawStep() {
@@ -267,13 +281,43 @@ func (h *history) ask(s *side, r request) []string {
 
 // compare sends a request to both sides, and returns MinIO's facts.
 func (h *history) compare(r request) []string {
+	h.compareVersionsBefore(r)
 	there := h.askMinIO(r)
 	h.judge(r, h.ask(&h.here, r), there)
 	return there
 }
 
+// compareVersionsBefore precedes the delete of a version, because S3's response does not say whether the version has existed.
+func (h *history) compareVersionsBefore(r request) {
+	if r.findDeletedID() == "" {
+		return
+	}
+	here, there := h.listVersionsOf(&h.here, r.path), h.listVersionsOf(&h.there, r.path)
+	if !slices.Equal(here, there) {
+		h.t.Fatalf("before %v\n%s", r, describeDifference(here, there))
+	}
+}
+
+// deleteVersionInMinIO adds the two headers that S3 sends and MinIO omits: the id of a version that is already gone, and
+// x-amz-delete-marker for a marker that is removed while versioning is suspended.
+func (h *history) deleteVersionInMinIO(r request, id string) []string {
+	versions := h.listVersionsOf(&h.there, r.path)
+	at := slices.IndexFunc(versions, func(fact string) bool { return findField(fact, "VersionId") == id })
+	facts := h.ask(&h.there, r)
+	switch {
+	case at < 0:
+		return append(facts, "VersionId="+id)
+	case strings.HasPrefix(versions[at], "DeleteMarker{") && strings.HasPrefix(r.path, "suspended/"):
+		return append(facts, "X-Amz-Delete-Marker=true")
+	}
+	return facts
+}
+
 // askMinIO avoids two faults of its listings: small pages can end too early, and a folder with only deleted objects is shown.
 func (h *history) askMinIO(r request) []string {
+	if id := r.findDeletedID(); id != "" && id != "null" {
+		return h.deleteVersionInMinIO(r, id)
+	}
 	r.query = slices.DeleteFunc(slices.Clone(r.query), func(parameter string) bool { return strings.HasPrefix(parameter, "max-keys=") })
 	return slices.DeleteFunc(h.ask(&h.there, r), func(fact string) bool {
 		isFolder := strings.HasPrefix(fact, "CommonPrefixes{") && !r.hasAny("versions")
@@ -353,7 +397,9 @@ func (h *history) interruptChanges(end func()) {
 	var requests []request
 	for len(requests) < parallel {
 		if path := h.drawPath(); !slices.ContainsFunc(requests, func(r request) bool { return r.path == path }) {
-			requests = append(requests, h.drawSimpleChange(path))
+			r := h.drawSimpleChange(path)
+			h.compareVersionsBefore(r)
+			requests = append(requests, r)
 		}
 	}
 	answers, done := make([]*s3test.Answer, parallel), make(chan struct{}, parallel)
@@ -383,7 +429,7 @@ func (h *history) checkInterrupted(r request, answer *s3test.Answer) {
 		h.met.interrupted++
 	}
 	if answer != nil {
-		h.judge(r, h.here.describe(r, answer), h.ask(&h.there, r))
+		h.judge(r, h.here.describe(r, answer), h.askMinIO(r))
 	}
 	h.changed = append(h.changed, r.path)
 	here, there := h.describeName(&h.here, r.path), h.describeName(&h.there, r.path)

@@ -43,6 +43,14 @@ func (r request) isOfAttributes() bool {
 	return r.hasAny("tagging", "retention", "legal-hold", "attributes")
 }
 
+// findDeletedID returns the id of the version that the request deletes for good, or "".
+func (r request) findDeletedID() string {
+	if r.method != http.MethodDelete || r.isOfAttributes() || len(r.query) == 0 {
+		return ""
+	}
+	return strings.TrimPrefix(r.query[0], "versionId=")
+}
+
 func read(path string, query ...string) request {
 	return request{method: http.MethodGet, path: path, query: query}
 }
