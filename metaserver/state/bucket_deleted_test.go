@@ -193,6 +193,47 @@ func TestRestoreSplitsANameWithManyVersions(t *testing.T) {
 	l.wantPicture(picture)
 }
 
+// TestRestoreSparesAVersionThatAClientMadeCurrent: up to feature level 8, the job takes that version for its own.
+func TestRestoreSparesAVersionThatAClientMadeCurrent(t *testing.T) {
+	for level, want := range map[uint32]string{8: `["" "restored" ""], 0 kept`, 9: `["undeleted" "undeleted" "promoted"], 3 kept`} {
+		l := newLifeTest(t, level, ofAlice(versioningEnabled))
+		l.Put("b", "restored")
+		for name, content := range map[string]string{"a": "undeleted", "b": "undeleted", "c": "promoted"} {
+			l.Put(name, content)
+			l.Delete(name, state.VersionID(l.versionsOf(name)[0].Object))
+		}
+		at := l.Version()
+		l.wipe(newestFirst)
+		job := l.mustApply(restoreDocsCommand("", at)).Version
+
+		l.Put("c", "newer")
+		for _, trashed := range l.trashed(false) {
+			if o := trashed.Object; o.ContentType != "restored" {
+				l.mustApply(&record.Command{Body: &record.Command_Undelete{Undelete: &pb.UndeleteRequest{
+					Bucket: "docs", Name: o.Name, Version: o.Version, KeepId: true,
+				}}})
+			}
+		}
+		l.Delete("c", state.VersionID(l.versionsOf("c")[0].Object))
+		done := l.finishRestore(job, protocol.MaxPrefixStep)
+
+		var current []string
+		for _, name := range []string{"a", "b", "c"} {
+			current = append(current, l.lookup(name, "").GetContentType())
+		}
+		if got := fmt.Sprintf("%q, %d kept", current, done.Kept); got != want {
+			t.Errorf("level %d: got %s, want %s", level, got, want)
+		}
+		if !slices.ContainsFunc(l.versionsOf("b"), func(v *state.Stored) bool { return v.ContentType == "restored" && v.Area == state.AreaHistory }) {
+			t.Errorf("level %d: the version of the restore point is not back: %q", level, l.picture())
+		}
+	}
+}
+
+func (l lifeTest) versionsOf(name string) []*state.Stored {
+	return slices.DeleteFunc(l.versions(), func(v *state.Stored) bool { return v.Name != name })
+}
+
 func TestRestoreNamesWhatIsMissing(t *testing.T) {
 	t.Run("version", func(t *testing.T) {
 		l := newLifeTest(t, 4, ofAlice(versioningEnabled))

@@ -90,6 +90,7 @@ import (
 //	   imported versions can keep their age for lifecycle rules (lifecycle_age.go)
 //	   the row of a node names its machine, and that of a metaserver its zone (node_register.go, cluster_members.go)
 //	   new layouts spread the copies in a zone over its machines (layout_table.go)
+//	   the restore of a deleted bucket spares an old version that a client has made current meanwhile (version_restore.go)
 const FeatureLevel = 9
 
 // Level returns the current feature level; 0 before Bootstrap.

@@ -104,6 +104,9 @@ type copyStep struct {
 	full bool
 	// lacking: an object that is being copied has an under-replicated block.
 	lacking bool
+	// nameBegun is the log version at which the restore of a deleted bucket reached its present name. It is zero if an
+	// earlier step reached that name, and below feature level 9.
+	nameBegun protocol.Version
 	// replaced, moved and abandoned collect what this job step has done, for the audit log.
 	replaced, moved []*pb.AuditObject
 	abandoned       bool

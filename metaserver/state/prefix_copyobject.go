@@ -66,7 +66,7 @@ func (s *copyStep) copyObject(p pendingCopy, source *record.Object) (finished bo
 		to.LeftOut = s.countLeftOut(to.LeftOut, ownAttributes(source), source.Lock, old)
 		to.Skipped++
 		return true
-	case s.mustKeep(s.job, old):
+	case s.isLaterWrite(old):
 		s.job.Kept++
 		return true
 	case !known:
@@ -187,7 +187,7 @@ func (s *copyStep) compareObjects(p pendingCopy, source, old *record.Object) (sa
 		return true, true
 	case source.BlockCount == 0 || old.BlockCount == 0:
 		return s.hasSameInline(source, old), true
-	case s.mustKeep(s.job, old) && p.Same > 0:
+	case s.isLaterWrite(old) && p.Same > 0:
 		return false, true // earlier steps may have compared another object
 	}
 	for p.Same < source.Size {

@@ -143,9 +143,6 @@ func (a *applier) admitStep(begun protocol.Version) *record.PrefixJob {
 
 // mustKeep reports whether an object was written after the job began.
 func (a *applier) mustKeep(job *record.PrefixJob, object *record.Object) bool {
-	if job.Copy.GetBucketReturn() != nil && object != nil && !VersionFromPB(job.Copy.At).Less(FirstVersion(object)) {
-		return false // The job itself has brought it back.
-	}
 	return VersionFromPB(job.Upto).Less(VersionFromPB(object.GetVersion())) && a.m.enforces(PrefixUpto)
 }
 

@@ -170,7 +170,7 @@ func (s *copyStep) removeNew(name string) {
 	}
 	switch current := s.findObject(keyObject(s.job.Bucket, name)); {
 	case current == nil:
-	case s.mustKeep(s.job, current):
+	case s.isLaterWrite(current):
 		s.job.Kept++
 	default:
 		s.bytes += len(name) + current.SizeVT()

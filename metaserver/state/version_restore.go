@@ -35,6 +35,9 @@ func (s *copyStep) returnVersions(n named, isFirst bool) (done bool) {
 	if out == nil {
 		return true
 	}
+	if s.level() >= 9 && len(s.job.VersionCursor) == 0 {
+		s.nameBegun = s.version()
+	}
 	found, cursor := s.readReturning(n)
 	if cursor != nil && !isFirst {
 		return false
@@ -151,9 +154,20 @@ func (s *copyStep) returnVersion(n named, r returning, isVersioned bool) {
 	}
 }
 
-// isReturned reports whether the job has made o, which may be nil, the current object again.
+// isReturned reports whether the job has made o, which may be nil, the current object again. A client can make an old
+// version current too, by undeleting it with its id or by deleting a newer one. If a name takes several steps, no row
+// says which of the two it was, and the version counts as the job's.
 func (s *copyStep) isReturned(o *record.Object) bool {
-	return o != nil && VersionFromPB(s.job.Upto).Less(VersionFromPB(o.Version)) && !VersionFromPB(s.job.Copy.At).Less(FirstVersion(o))
+	if o == nil || s.job.Copy.BucketReturn == nil {
+		return false
+	}
+	since := VersionFromPB(s.job.Upto).Max(s.nameBegun)
+	return since.Less(VersionFromPB(o.Version)) && !VersionFromPB(s.job.Copy.At).Less(FirstVersion(o))
+}
+
+// isLaterWrite reports whether someone else has made o, which may be nil, the current object since the job began.
+func (s *copyStep) isLaterWrite(o *record.Object) bool {
+	return s.mustKeep(s.job, o) && !s.isReturned(o)
 }
 
 // hasReturned reports whether the job has already made the restore point's version current again, so that no copy is

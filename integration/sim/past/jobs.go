@@ -113,8 +113,9 @@ func (w *world) checkStep(j job, changed []string, before, now map[string]object
 	past := w.momentAt(j.at).buckets[j.from]
 	for _, name := range changed {
 		_, exists := now[name]
+		mustStay := j.id.Less(before[name].version) && !w.mayCover(j, name)
 		switch {
-		case !strings.HasPrefix(name, j.prefix) || j.id.Less(before[name].version):
+		case !strings.HasPrefix(name, j.prefix) || mustStay:
 			w.Fail("job", "%+v has changed %s, which was %+v", j, name, before[name])
 		case now[name].content() != past[name].content() || !exists && !j.deletes:
 			w.Fail("job", "%+v has made %s %+v; it was %+v then", j, name, now[name], past[name])
@@ -122,6 +123,21 @@ func (w *world) checkStep(j job, changed []string, before, now map[string]object
 			w.Counts["deleted by a restore"]++
 		}
 	}
+}
+
+// mayCover reports whether the last step may supersede an old version that a client has made current since the job
+// began. The restore of a deleted bucket puts versions back at their positions in the history, so those that are newer
+// cover it. Below feature level 9, that restore spares no version from before its restore point.
+func (w *world) mayCover(j job, name string) bool {
+	if !strings.HasPrefix(j.kind, "restore") || !w.hasComeBack(j.to, j.at) {
+		return false
+	}
+	key := objectName{j.to, name}
+	position := w.moments[len(w.moments)-2].newest[key]
+	if w.m.Level() < 9 {
+		return !j.at.Less(position)
+	}
+	return position.Less(w.momentAt(j.at).newest[key])
 }
 
 // checkEnd reports whether a job has ended.
@@ -160,8 +176,8 @@ func (w *world) checkEnd(j job, now map[string]object) (hasEnded bool) {
 	return true
 }
 
-// hasComeBack reports whether an undelete has recreated a deleted bucket since a version. The rules of access that return
-// with it end its jobs.
+// hasComeBack reports whether an undelete or a restore has recreated a deleted bucket since a version. The rules of access
+// that return with it end its jobs.
 func (w *world) hasComeBack(bucket string, since protocol.Version) bool {
 	row, err := state.BucketRow(w.table, bucket)
 	w.Require(err)

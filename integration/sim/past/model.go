@@ -33,7 +33,11 @@ type moment struct {
 	version protocol.Version
 	unixMs  int64
 	buckets map[string]map[string]object
+	// newest has the position in the version history of each name's newest version or delete marker.
+	newest map[objectName]protocol.Version
 }
+
+type objectName struct{ bucket, name string }
 
 // object is what a lookup shows. It is zero for a name without an object.
 type object struct {
@@ -69,9 +73,16 @@ func (m *model) coverFrom(v protocol.Version, buckets ...string) {
 }
 
 func (w *world) save() {
-	now := moment{w.m.Version(), w.now + w.skew, map[string]map[string]object{}}
+	now := moment{w.m.Version(), w.now + w.skew, map[string]map[string]object{}, map[objectName]protocol.Version{}}
 	for _, bucket := range buckets {
 		now.buckets[bucket] = w.readAll(bucket, nil)
+		for _, name := range names {
+			v, err := state.FindNewest(w.table, bucket, name)
+			w.Require(err)
+			if v != nil {
+				now.newest[objectName{bucket, name}] = state.FirstVersion(v.Object)
+			}
+		}
 	}
 	w.moments = append(w.moments, now)
 }
@@ -91,7 +102,7 @@ func (w *world) addSnapshot(s snapshot) {
 	if last := len(w.moments) - 1; !w.moments[last-1].version.Less(s.at) {
 		w.Fail("exact", "%s of %s has the earlier version %s", s.name, s.bucket, s.at)
 	} else if s.at != w.moments[last].version {
-		w.moments = slices.Insert(w.moments, last, moment{s.at, w.now, w.moments[last-1].buckets})
+		w.moments = slices.Insert(w.moments, last, moment{s.at, w.now, w.moments[last-1].buckets, w.moments[last-1].newest})
 	}
 	w.snapshots = append(w.snapshots, s)
 }
