@@ -193,6 +193,40 @@ func TestRestoreSplitsANameWithManyVersions(t *testing.T) {
 	l.wantPicture(picture)
 }
 
+// TestRestoreContinuesASplitNameAfterANewOne: a job that began the split name again would take the versions that it has
+// brought back for a client's.
+func TestRestoreContinuesASplitNameAfterANewOne(t *testing.T) {
+	l := newLifeTest(t, 9, ofAlice(versioningEnabled))
+	l.unchecked = true
+	for i := range 250 {
+		l.Put("b", fmt.Sprint(i))
+	}
+	at, picture := l.Version(), l.picture()
+	l.wipe(func(n int) int { return n - 1 })
+	job := l.mustApply(restoreDocsCommand("", at)).Version
+	step := func() (missing int) {
+		l.mustApply(&record.Command{Body: &record.Command_CopyPrefixStep{CopyPrefixStep: &record.CopyPrefixStep{Job: job, Count: 1}}})
+		return len(picture) - len(l.versions())
+	}
+	missing := step()
+	perStep := len(picture) - missing
+	if missing == 0 || perStep == 0 {
+		t.Fatalf("the first step has brought back %d versions", perStep)
+	}
+	for missing > perStep { // The last step must finish the name.
+		missing = step()
+	}
+
+	l.Put("a", "new")
+	done := l.finishRestore(job, protocol.MaxPrefixStep)
+	if done.Objects != 1 || done.Kept != 1 || done.Copy.Skipped != 0 {
+		t.Errorf("got %v, want one restored and one kept object", done)
+	}
+	l.unchecked = false
+	l.check()
+	l.wantPicture(append(l.picture()[:1], picture...))
+}
+
 // TestRestoreSparesAVersionThatAClientMadeCurrent: up to feature level 8, the job takes that version for its own.
 func TestRestoreSparesAVersionThatAClientMadeCurrent(t *testing.T) {
 	for level, want := range map[uint32]string{8: `["" "restored" ""], 0 kept`, 9: `["undeleted" "undeleted" "promoted"], 3 kept`} {

@@ -35,8 +35,14 @@ func (s *copyStep) returnVersions(n named, isFirst bool) (done bool) {
 	if out == nil {
 		return true
 	}
-	if s.level() >= 9 && len(s.job.VersionCursor) == 0 {
+	switch split := s.job.VersionCursor; {
+	case s.level() < 9:
+	case len(split) == 0:
 		s.nameBegun = s.version()
+	case bytes.Compare(keyAfterName(split[0], bucket, n.name), split) < 0:
+		// A client has created this name since the last step. The cursor must stay, because it shows that the job has
+		// begun a later name.
+		return true
 	}
 	found, cursor := s.readReturning(n)
 	if cursor != nil && !isFirst {
