@@ -65,6 +65,20 @@ func TestRulesRunDuringTheMove(t *testing.T) {
 	b.must(404, "HEAD", "/plain/sum-CRC32", "")
 }
 
+func TestSparedCopiesExpireAfterTheMove(t *testing.T) {
+	tier.Need(t, tier.CI)
+	b := newMoveBed(t, func(*moveBed) {})
+	b.copyAll()
+	b.setRules("plain", lifecycle.Rule{Prefix: "sum-CRC", Date: time.Unix(0, 0)})
+	b.must(200, "PUT", "/plain/sum-CRC-of-client", "new")
+	b.awaitGone("/plain/sum-CRC-of-client")
+	if b.countCopies("/plain/sum-CRC32") == 0 {
+		t.Fatal("the scan has not spared the copy")
+	}
+	b.finish()
+	b.awaitGone("/plain/sum-CRC32")
+}
+
 func TestUnmovedVersionsExpire(t *testing.T) {
 	tier.Need(t, tier.CI)
 	b := newMoveBed(t, func(*moveBed) {})

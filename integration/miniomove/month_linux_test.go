@@ -70,7 +70,7 @@ func TestMonthWithoutAnOperator(t *testing.T) {
 					m.free() // It can be chosen at any time.
 				}
 				m.awaitState(ended)
-				m.awaitExpiry()
+				m.expireLogs()
 				m.expectEqual(m.readAll(m.endpoint), m.readAll(m.twin.URL))
 			})
 		}
@@ -151,14 +151,9 @@ func (m *month) runJobs() {
 	document := fmt.Sprint(m.day % documents)
 	m.upload("/documents/"+document, vary(m.unit*keptDays/2/documents/keptVersions))
 	isDeleted := m.random.IntN(5) == 0
-	var rules string
-	for day := 0; day == 0 || day <= m.day-keptDays; day++ {
-		rules += fmt.Sprintf("<Rule><ID>%02d</ID><Status>Enabled</Status><Filter><Prefix>%02[1]d</Prefix></Filter>"+
-			"<Expiration><Date>2020-01-01T00:00:00Z</Date></Expiration></Rule>", day)
-	}
 	for _, endpoint := range m.listEndpoints() {
 		m.call(endpoint, http.MethodDelete, fmt.Sprintf("/backups/%02d", max(m.day-keptDays, 0)), nil)
-		m.call(endpoint, http.MethodPut, "/logs?lifecycle", []byte("<LifecycleConfiguration>"+rules+"</LifecycleConfiguration>"))
+		m.putRules(endpoint)
 		if isDeleted {
 			m.call(endpoint, http.MethodDelete, "/documents/"+fmt.Sprint((m.day+1)%documents), nil)
 		}
@@ -170,8 +165,17 @@ func (m *month) runJobs() {
 	}
 	m.emptyTwinsTrash()
 	if m.endpoint != "" && m.readProgress().State == ended {
-		m.awaitExpiry()
+		m.expireLogs()
 	}
+}
+
+func (m *month) putRules(endpoint string) {
+	var rules string
+	for day := 0; day == 0 || day <= m.day-keptDays; day++ {
+		rules += fmt.Sprintf("<Rule><ID>%02d</ID><Status>Enabled</Status><Filter><Prefix>%02[1]d</Prefix></Filter>"+
+			"<Expiration><Date>2020-01-01T00:00:00Z</Date></Expiration></Rule>", day)
+	}
+	m.call(endpoint, http.MethodPut, "/logs?lifecycle", []byte("<LifecycleConfiguration>"+rules+"</LifecycleConfiguration>"))
 }
 
 // emptyTwinsTrash does what MinIO does every few minutes. Otherwise the deleted objects of the whole month fill its volume.
@@ -296,7 +300,10 @@ func (m *month) isExpired(bucket string, v element) bool {
 	return bucket == "logs" && v.find("Key") <= fmt.Sprintf("%02d", m.day-keptDays)
 }
 
-func (m *month) awaitExpiry() {
+// expireLogs stores the same rules again, which starts a scan. The last scan may have run before the move ended, and spared
+// the names that MinIO still owned. The next one would follow after ten minutes.
+func (m *month) expireLogs() {
+	m.putRules(m.endpoint)
 	wait.Until(m.t, "the old logs have expired", func() bool {
 		return !slices.ContainsFunc(m.listVersions(m.endpoint, "logs", ""), func(v element) bool { return m.isExpired("logs", v) })
 	})
