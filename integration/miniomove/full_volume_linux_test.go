@@ -240,18 +240,27 @@ func TestFreeOnTheWayKeepsWhatItCannotVerify(t *testing.T) {
 	w.chooseFreeing()
 	w.killServerAt("unlinkat", w.findLeft("*/part.1")...)
 
-	// MinIO replaces an object that the committed plan names, and adds one that the move has not passed.
+	// MinIO replaces an object that the committed plan names, and adds one on each side of the cursor. The seed decides whether
+	// that plan is the first, small one, or has all the rest. So only a name after all others is certain to be ahead.
+	const passed, ahead = "store/0", "versioned/zz"
 	w.minio.Restart()
 	w.minio.Do(http.MethodPut, "store/0000", []byte("newer"))
-	w.minio.Do(http.MethodPut, "versioned/later", nil)
+	w.minio.Do(http.MethodPut, passed, nil)
+	w.minio.Do(http.MethodPut, ahead, nil)
 	w.minio.Stop()
-	w.choose("keep", w.refused("MinIO may have run", "Do not start MinIO"))
+	w.choose("keep", w.refused("MinIO may have run", "new objects whose names the move has passed", "Do not start MinIO"))
 	w.order("skip", w.startBlocked("store/0001"))
 	w.awaitState(ended)
-	w.expectStatus(http.StatusOK, "GET /store/0000", "GET /versioned/later")
-	w.expect(exitPartial, "stays: store/0000", w.freeLine("--yes")...)
-	if len(w.find("store/0000/xl.meta")) == 0 {
-		t.Error("what MinIO has written to a name that had moved must stay in its files")
+	w.expectStatus(http.StatusOK, "GET /store/0000", "GET /"+ahead)
+	w.expectStatus(http.StatusNotFound, "GET /"+passed)
+	said := w.expect(exitPartial, "stays: store/0000", w.freeLine("--yes")...)
+	if !strings.Contains(said, "stays: "+passed+":") {
+		t.Errorf("the operator must hear of %s, which is not served", passed)
+	}
+	for _, name := range []string{"store/0000", passed} {
+		if len(w.find(name+"/xl.meta")) == 0 {
+			t.Errorf("what MinIO has written to %s, which the move had passed, must stay in its files", name)
+		}
 	}
 	if left := w.find("store/*/*/part.1"); len(left) != 1 || !strings.Contains(left[0], "0001") {
 		t.Errorf("exactly the damaged object must stay, not %s", left)

@@ -230,7 +230,7 @@ func (r *run) checkChoiceAboutRun(ctx context.Context, now sourceState) error {
 		offer(goOnAfterRun, keep), r.describeWayBack())
 }
 
-const goOnAfterRun = "go on, with MinIO's changes only to the names that have not moved yet, and leave its other changes in its files"
+const goOnAfterRun = "go on, with MinIO's changes only to the names that have not moved yet, and leave its other changes in its files, including new objects whose names the move has passed"
 
 func (r *run) describeMissing(now sourceState) string {
 	cause := "MinIO's data lacks " + text.Count(now.Missing, "drive")
