@@ -217,15 +217,13 @@ func TestFilesThatTheTargetRefuses(t *testing.T) {
 
 // loseBlock deletes all copies of an object that has one block.
 func (w *world) loseBlock(o client.Object) {
-	var copies []string
+	// A file exists before its upload has ended, and that upload would store it again.
+	wait.Until(w.T, "all copies are counted", func() bool {
+		return len(must(w.c.StatBlock(w.Context(), o.Digest)).Copies) == len(w.cluster.BlockEndpoints())
+	})
 	hash := o.Digest.String()
 	for i := range w.cluster.BlockEndpoints() {
-		file := filepath.Join(w.cluster.BlockDir(i), "data", hash[:2], hash[2:4], hash)
-		wait.Until(w.T, "a copy", func() bool { _, err := os.Stat(file); return err == nil })
-		copies = append(copies, file)
-	}
-	for _, file := range copies {
-		check(os.Remove(file))
+		check(os.Remove(filepath.Join(w.cluster.BlockDir(i), "data", hash[:2], hash[2:4], hash)))
 	}
 }
 

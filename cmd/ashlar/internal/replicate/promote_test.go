@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -438,15 +437,15 @@ func testOtherOwners(s *sites) {
 
 // loseBlock removes all files of a block at the source.
 func (s *sites) loseBlock(content string) {
-	digits := protocol.HashOf([]byte(content)).String()
-	path := func(i int) string {
-		return filepath.Join(s.servers.BlockDir(i), "data", digits[:2], digits[2:4], digits)
-	}
+	hash := protocol.HashOf([]byte(content))
+	// A file exists before its upload has ended, and that upload would store it again.
+	wait.Until(s, "all copies are counted", func() bool {
+		block, err := s.source.StatBlock(s.Context(), hash)
+		return err == nil && len(block.Copies) == len(s.servers.BlockEndpoints())
+	})
+	digits := hash.String()
 	for i := range s.servers.BlockEndpoints() {
-		wait.Until(s, "a copy", func() bool { _, err := os.Stat(path(i)); return !errors.Is(err, fs.ErrNotExist) })
-	}
-	for i := range s.servers.BlockEndpoints() {
-		s.must(os.Remove(path(i)))
+		s.must(os.Remove(filepath.Join(s.servers.BlockDir(i), "data", digits[:2], digits[2:4], digits)))
 	}
 }
 
