@@ -1,34 +1,46 @@
 package store_test
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"testing"
-	"time"
 
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
 	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// waitForRelease waits until the kernel has released an image after its unmount. A program that
-// has just copied the list of mounts keeps the file system alive until it ends. Mounted again
-// before that, the image would still be the file system that the test has stopped.
-func waitForRelease(t *testing.T, image string) {
+// releaseImage unmounts dir, and waits until the kernel has released the image. Mounted again before that, the image would
+// still be the file system that the test has stopped.
+func releaseImage(t *testing.T, image, dir string) {
 	t.Helper()
-	for end := time.Now().Add(2 * time.Minute); ; time.Sleep(20 * time.Millisecond) {
-		users, err := exec.Command("losetup", "-j", image).CombinedOutput()
-		switch {
-		case err == nil && len(users) == 0:
-			return
-		case time.Now().After(end):
-			t.Fatalf("the image is still in use: %s %v", users, err)
-		}
+	storetest.Unmount(t, dir)
+	// Each mount namespace that another test has made meanwhile has a copy of the mount. It goes with the mount point.
+	if err := errors.Join(os.Remove(dir), os.Mkdir(dir, 0o700)); err != nil {
+		t.Fatal(err)
 	}
+	wait.Until(t, "no loop device uses the image", func() bool {
+		users, err := exec.Command("losetup", "-j", image).CombinedOutput()
+		return err == nil && len(users) == 0
+	})
+}
+
+// copyMounts makes a mount namespace that lasts as long as the test, as a scenario beside it would.
+func copyMounts(t *testing.T) {
+	t.Helper()
+	holder := exec.CommandContext(t.Context(), "sleep", "600")
+	holder.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+	if err := holder.Start(); err != nil {
+		t.Skipf("cannot make a mount namespace: %v", err)
+	}
+	t.Cleanup(func() { _ = holder.Wait() })
 }
 
 // TestCutOnAFullFileSystem stores, touches and deletes blocks on a real file system until
@@ -62,11 +74,11 @@ func TestCutOnAFullFileSystem(t *testing.T) {
 					return
 				}
 				mounted = false
-				storetest.Unmount(t, dir)
-				waitForRelease(t, image)
+				releaseImage(t, image, dir)
 			}
 			t.Cleanup(unmount)
 			mount()
+			copyMounts(t)
 			s := openReal(t, dir)
 			if err := leaveRoom(s, dir, 12<<20); err != nil {
 				t.Fatal(err)
