@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -61,6 +62,7 @@ func TestLoadOnSlowHardDisks(t *testing.T) {
 
 // checkLoad requires that a heavy load changes neither the leader nor the voters, and that doctor finds nothing wrong.
 func checkLoad(t *testing.T, s *Site, clients int) {
+	must(t, awaitShortTimeouts(s))
 	before, err := s.AwaitProtection()
 	must(t, err)
 	begun := time.Now()
@@ -79,6 +81,21 @@ func checkLoad(t *testing.T, s *Site, clients int) {
 		}
 	}
 	must(t, s.Verify(s.Gateways()[0], 0))
+}
+
+// awaitShortTimeouts waits for the election that a first machine with several disks begins, 3 s after other machines have
+// got votes. A fast machine has set the site up before that.
+func awaitShortTimeouts(s *Site) error {
+	first := s.Hosts[0]
+	if first.program != allRoles || len(first.Drives) == 1 || len(s.Hosts) < seats {
+		return nil
+	}
+	return s.Await("the timeouts for several machines", func() error {
+		if !strings.Contains(first.Logs(), "raft restarts with other timeouts") {
+			return errors.New("raft has not restarted on the first machine")
+		}
+		return nil
+	})
 }
 
 // saturate writes and reads without a pause. After mostBytes, all objects are small, so that no disk fills up.
