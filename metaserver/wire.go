@@ -67,7 +67,8 @@ func (s *Server) wire() {
 		},
 	})
 	ports := admin.Config{
-		Replica: s.replica, Group: s.group, Self: s.ID(), Address: s.ports.admin.advertise, Cluster: s.Cluster, Ready: s.whyNotReady,
+		Replica: s.replica, Group: s.group, Self: s.ID(), Cluster: s.Cluster, Ready: s.whyNotReady,
+		Address: s.ports.admin.advertise, ClientAddress: s.ports.client.advertise,
 		TLS: s.cfg.trust != nil, Refused: &s.refused.admin, Logger: s.cfg.Logger, Now: s.cfg.now,
 		MakeAuthority: s.makeAuthority, TakeAuthority: s.takeAuthority, HasAuthority: s.cfg.hasAuthority,
 		Backup: s.Backup, CheckRecoveryKey: s.secrets.CheckRecoveryKey, BeginJoin: s.beginJoin, Joined: s.wakeVoters, GuardGeneration: s.guardGeneration,

@@ -219,6 +219,10 @@ func (s *server) answer(ctx context.Context, certificate []byte) (a join.Answer,
 		return a, err
 	}
 	a = join.Answer{Cluster: s.cfg.Cluster(), Certificate: string(certificate), EncryptionRequired: cluster.GetEncryptionRequired()}
+	// The first leader of a cluster accepts join tokens before the log has its addresses.
+	if !slices.ContainsFunc(members, func(m *record.MetaMember) bool { return m.GetId() == s.cfg.Self }) {
+		members = append(members, &record.MetaMember{ClientAddress: s.cfg.ClientAddress, AdminAddress: s.cfg.Address})
+	}
 	for _, m := range members {
 		a.Servers.Client = append(a.Servers.Client, m.GetClientAddress())
 		a.Servers.Admin = append(a.Servers.Admin, m.GetAdminAddress())

@@ -6,13 +6,33 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
+
+// A leader can accept a join token before the log has its addresses. A certificate without them would be useless.
+func TestACertificateNamesItsIssuer(t *testing.T) {
+	for name, c := range map[string]struct {
+		rows []*record.MetaMember
+		want string
+	}{
+		"in a new cluster":   {nil, "{[a:1] [a:2]}"},
+		"beside another one": {[]*record.MetaMember{memberRow("b", "b:1", 1)}, "{[b:1 a:1] [b:1 a:2]}"},
+		"only once":          {[]*record.MetaMember{memberRow("a", "a:1", 1)}, "{[a:1] [a:1]}"},
+	} {
+		s := (&admitting{rows: c.rows}).newServer()
+		s.cfg.ClientAddress, s.cfg.Address = "a:1", "a:2"
+		if a, err := s.answer(t.Context(), nil); err != nil || fmt.Sprint(a.Servers) != c.want {
+			t.Errorf("%s: the addresses are %v instead of %v: %v", name, a.Servers, c.want, err)
+		}
+	}
+}
 
 // TestCheckRequest: a certificate says only what its role may have.
 func TestCheckRequest(t *testing.T) {

@@ -66,8 +66,8 @@ type Config struct {
 	Replica Replica
 	Group   func() api.Group
 	Self    string
-	// Address is the admin address of this server that others use.
-	Address string
+	// Address is the admin address of this server that others use, and ClientAddress that of its client port.
+	Address, ClientAddress string
 	// Cluster returns the id of the cluster; zero if it is not known yet.
 	Cluster func() protocol.ID
 	// Ready returns why this server is not ready; nil if it is.
