@@ -164,7 +164,7 @@ func (a *applier) retentionLeft(l *record.Lock) int64 {
 }
 
 func retentionLeft(l *record.Lock, elapsed, nowUnixMs int64) int64 {
-	return max(l.GetDueElapsedMs()-elapsed, l.GetDueUnixMs()-max(nowUnixMs, 0), 0)
+	return max(l.GetDueElapsedMs()-max(elapsed, 0), l.GetDueUnixMs()-max(nowUnixMs, 0), 0)
 }
 
 // yields reports whether a request may bypass an active retention.
