@@ -34,6 +34,9 @@ const (
 	metadataReserve, metadataOnEach = 512 << 20, 72 << 20
 
 	monthDays = 30
+	// A day of the test takes a second, so the jobs wait for the move once it has lasted moveDays. Lifecycle rules spare the
+	// logs that MinIO owns until the move ends, and with all of them overdue, the fullest volumes have more data than fits.
+	moveDays = 3
 	// The jobs keep so many backups and days of logs, and so many versions of each of documents.
 	keptDays, keptVersions, documents = 8, 3, 4
 )
@@ -48,8 +51,10 @@ type month struct {
 	day, unit int
 	// originals are MinIO's files on Ashlar's volume, until the operator has come.
 	originals []string
-	// wasWarned means that `ashlar doctor` has offered to free on an earlier day. hasFreed means that the operator has done so.
-	wasWarned, hasFreed bool
+	// wasWarned means that `ashlar doctor` has offered to free on an earlier day.
+	wasWarned bool
+	// freedOn is the day on which the operator has done so, or 0.
+	freedOn int
 }
 
 func TestMonthWithoutAnOperator(t *testing.T) {
@@ -62,8 +67,11 @@ func TestMonthWithoutAnOperator(t *testing.T) {
 				for range monthDays {
 					m.runJobs()
 					m.checkWarning()
+					if m.freedOn > 0 && m.day == m.freedOn+moveDays {
+						m.awaitState(ended)
+					}
 				}
-				if !m.hasFreed {
+				if m.freedOn == 0 {
 					if !slices.Equal(m.listOriginals(), m.originals) {
 						t.Error("MinIO's files have changed without a choice")
 					}
@@ -227,16 +235,18 @@ func (m *month) upload(path string, content []byte) {
 	if m.endpoint == "" {
 		return
 	}
+	logged := len(m.Log())
 	got := m.try(m.endpoint, http.MethodPut, path, content)
 	if got.Status == http.StatusOK {
 		return
 	}
 	m.t.Logf("day %d: %s gets %d %.400s", m.day, path, got.Status, got.Body)
 	lacksSpace := got.Status == http.StatusInsufficientStorage || got.Status == http.StatusBadGateway || got.Code() == "SlowDown"
-	if !lacksSpace || !m.wasWarned {
+	awaitsGarbage := got.Status == http.StatusServiceUnavailable && strings.Contains(m.Log()[logged:], "full until garbage is deleted")
+	if !lacksSpace && !awaitsGarbage || !m.wasWarned {
 		m.t.Fatal("that is no lack of space, or there was no warning")
 	}
-	if !m.hasFreed {
+	if m.freedOn == 0 {
 		if !slices.Equal(m.listOriginals(), m.originals) {
 			m.t.Error("MinIO's files have changed without a choice")
 		}
@@ -287,7 +297,7 @@ func (m *month) free() {
 	_, command := m.awaitWarning()
 	m.t.Logf("day %d: the operator runs %s", m.day, command)
 	m.Run(command...)
-	m.hasFreed = true
+	m.freedOn = m.day
 }
 
 // listVersions returns the newest of each name first.

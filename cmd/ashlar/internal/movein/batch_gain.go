@@ -80,6 +80,11 @@ func (g *gain) noteVainDeletion(gained int64) error {
 // measureForeignUse returns the used space without the blocks on these drives, which clients add meanwhile. It is 0 if
 // that is unknown.
 func (r *run) measureForeignUse(ctx context.Context) (int64, error) {
+	// btrfs counts deleted files as used until its next commit, which can take longer than gainTimeout. Garbage that was
+	// collected since the last one would hide the gain.
+	if err := syncDrives(r.verifier.Source.Folders); err != nil {
+		return 0, err
+	}
 	status, err := r.client.Status(ctx)
 	used := r.measureVolume(noCredit).sumUsed()
 	if err != nil || used == 0 {

@@ -75,12 +75,19 @@ func (f Free) deleteOriginals(ctx context.Context, store *miniofolder.Store, pla
 		return nil, outcome
 	}
 	// Only the plan knows the files of a half-deleted object, so it must outlast them.
-	for _, drive := range drives {
-		if err := syncDrive(drive); err != nil {
-			return nil, err
-		}
+	if err := syncDrives(drives); err != nil {
+		return nil, err
 	}
 	return left, outcome
+}
+
+func syncDrives(drives []string) error {
+	for _, drive := range drives {
+		if err := syncDrive(drive); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func syncDrive(path string) error {
