@@ -102,6 +102,17 @@ func TestLargeJobsTakeTurnsAndDelayNoOther(t *testing.T) {
 	})
 }
 
+func TestTwoLargeJobsShareAMachineThatHasNoOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		begun := time.Now()
+		s := scheduler{cores: 2, sampleLoad: func() float64 { return 0 }}
+		s.run(slices.Repeat([]job{{pkg: hasManyClusters[0]}}, 6), func(job) { time.Sleep(time.Hour) })
+		if took := time.Since(begun).Truncate(time.Hour); took != 3*time.Hour {
+			t.Errorf("three rounds of an hour have taken %v", took)
+		}
+	})
+}
+
 func TestFewJobsWithBurstsRunAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()

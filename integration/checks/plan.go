@@ -24,7 +24,8 @@ var (
 		"integration/harddisk TestScrubLeavesTheDiskToReads",
 		"integration/server TestFloodIsFoundAndLimited",
 	}
-	// hasManyClusters has the tests that run several clusters themselves. They begin first, and one after the other.
+	// hasManyClusters has the tests that run several clusters themselves. They begin first, and one after the other
+	// while there are other jobs.
 	hasManyClusters = []string{"integration/kubernetes", "integration/partial", "integration/costs", "integration/dist"}
 	// takesLong has the tests that begin next, so that none of them is left to run alone at the end.
 	takesLong = []string{"integration/faults", "integration/product", "integration/exports", "integration/sites"}

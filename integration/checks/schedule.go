@@ -45,7 +45,7 @@ func (s *scheduler) run(jobs []job, do func(job)) {
 	}
 	ends, ticks := make(chan jobEnd), time.Tick(samplePeriod)
 	for len(waiting) > 0 || s.running > 0 {
-		if next := slices.IndexFunc(waiting, s.mayStart); next >= 0 {
+		if next := s.chooseNext(waiting); next >= 0 {
 			j := waiting[next]
 			waiting = slices.Delete(waiting, next, next+1)
 			s.count(j, +1)
@@ -57,6 +57,16 @@ func (s *scheduler) run(jobs []job, do func(job)) {
 		}
 		s.awaitIdleTime(ends, ticks)
 	}
+}
+
+// chooseNext returns the index of a job that may start, or -1. Once only large jobs are left, two of them run at once, and the
+// second is taken from the end, so that the last one does not run alone.
+func (s *scheduler) chooseNext(waiting []job) int {
+	next := slices.IndexFunc(waiting, s.mayStart)
+	if next < 0 && s.running == 1 {
+		return len(waiting) - 1
+	}
+	return next
 }
 
 func (s *scheduler) mayStart(j job) bool {
