@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -97,6 +99,27 @@ func TestFullNodesRead(t *testing.T) {
 		r.noteStored(1)
 		if !r.hasRoom(1) {
 			t.Error("a node that took a block is full still")
+		}
+	})
+}
+
+// TestAllNodesTakeShardsOnceAFullClusterHasSpace: the copies of the first block reach only some of the nodes.
+func TestAllNodesTakeShardsOnceAFullClusterHasSpace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, begun := newWorld(t, 4), time.Now()
+		for _, n := range w.nodes {
+			n.setPut(func(ctx *fasthttp.RequestCtx) error {
+				if time.Since(begun) < time.Second {
+					return refuseAsFull(ctx)
+				}
+				return n.storeAndAck(ctx)
+			})
+		}
+		w.storeBlock(0)
+		for n := range protocol.NodeID(len(w.nodes)) {
+			if !w.fleet.roster.takesPieces(n + 1) {
+				t.Errorf("node %d gets no shards", n+1)
+			}
 		}
 	})
 }

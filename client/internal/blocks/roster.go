@@ -105,12 +105,19 @@ func penalty(failures int) time.Duration {
 	return sleep.Backoff{First: minPenalty, Max: maxPenalty}.Pause(failures - 1)
 }
 
-// noteStored records that n stored a block.
+// noteStored records that n stored a block. If n was full, the other full nodes may have space too, so they are asked again.
+// A stripe needs more nodes than a block's copies reach, and further copies would soon fill the cluster again.
 func (r *roster) noteStored(n protocol.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	h := r.healthOf(n)
-	h.full, h.fullUntil = 0, time.Time{}
+	if h.full == 0 {
+		return
+	}
+	h.full = 0
+	for _, node := range r.nodes {
+		node.fullUntil = time.Time{}
+	}
 }
 
 // hasRoom reports whether n has not recently said that it is full.
