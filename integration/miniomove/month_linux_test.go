@@ -115,9 +115,21 @@ func newMonth(t *testing.T, drives, least, most int) *month {
 	m.twin.Restart()
 	m.twin.Await("documents?versioning")
 	m.start(m.minio.Folders...)
+	t.Cleanup(m.logSpaceIfFailed)
 	m.awaitState(ended, blocked)
 	m.checkWarning()
 	return m
+}
+
+// logSpaceIfFailed shows what takes the space, which the server's log does not say.
+func (m *month) logSpaceIfFailed() {
+	if !m.t.Failed() {
+		return
+	}
+	for _, command := range [][]string{{"status"}, {"gc", "status"}} {
+		out, _ := m.Command(command...).CombinedOutput()
+		m.t.Logf("%s", out)
+	}
 }
 
 // mountVolume gives a MinIO empty drives on one file system.
