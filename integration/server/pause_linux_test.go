@@ -25,7 +25,7 @@ func readTerm(m *Machine) uint64 {
 func TestAPausedServerKeepsItsLeader(t *testing.T) {
 	tier.Need(t, tier.Full)
 	t.Parallel()
-	const pauses, longestPause, longestBurst, writers = 24, 5 * time.Second, 400 * time.Millisecond, 8
+	const rounds, pauses, longestPause, longestBurst, writers = 6, 4, 5 * time.Second, 400 * time.Millisecond, 8
 	random := chance.New(t)
 	m := NewMachine(t, ashlar, nil)
 	m.Env = append(m.Env, "ASHLAR_SERVER_ZONE=one")
@@ -39,10 +39,13 @@ func TestAPausedServerKeepsItsLeader(t *testing.T) {
 	load.AwaitMore(writers)
 
 	before := readTerm(m)
-	for range pauses {
-		m.Starve(time.Duration(random.Int64N(int64(longestPause))), time.Duration(random.Int64N(int64(longestBurst))))
+	// A client gives up after 30 seconds, and on a busy machine the bursts may do no work. So each round lets the requests end.
+	for range rounds {
+		for range pauses {
+			m.Starve(time.Duration(random.Int64N(int64(longestPause))), time.Duration(random.Int64N(int64(longestBurst))))
+		}
+		load.AwaitMore(10 * writers)
 	}
-	load.AwaitMore(10 * writers)
 	if after := readTerm(m); after != before || before == 0 {
 		t.Errorf("the term was %d, and is %d", before, after)
 	}
