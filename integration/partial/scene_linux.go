@@ -194,7 +194,7 @@ func (s *Scene) noticeTypo(h *Host, step Step) error {
 		return errNothingToDo
 	}
 	return s.endCauseAt(slices.IndexFunc(s.causes, func(c cause) bool {
-		return c.action == correctTypo && c.Host == h && strings.Contains(step.Text+" "+step.Path, h.folderOn(c.Drive))
+		return c.action == correctTypo && c.Host == h && strings.Contains(step.Text+" "+step.Path+" "+step.Command, h.folderOn(c.Drive))
 	}))
 }
 
