@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/ashlar/ashlar/internal/cluster/topology"
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/replica"
@@ -44,18 +44,6 @@ func (s *Server) self() admin.Member {
 	}
 }
 
-// zoneToAnnounce returns "" until the feature level has zones of metaservers, because an older leader refuses the field.
-func (s *Server) zoneToAnnounce() string {
-	if s.cfg.Zone == "" {
-		return ""
-	}
-	row, err := readStale(s.replica, state.ClusterRow)
-	if err != nil || row.GetSettings().GetFeatureLevel() < topology.NamesLevel {
-		return ""
-	}
-	return s.cfg.Zone
-}
-
 // memberRows reads the member rows of this replica's state.
 func (s *Server) memberRows(ctx context.Context) ([]*record.MetaMember, error) {
 	v, err := s.replica.View(ctx, pb.Level_LEVEL_STALE, protocol.Version{})
@@ -74,8 +62,17 @@ func (s *Server) isAnnounced(ctx context.Context) bool {
 		return m.ID == me.ID && m.RaftAddress == me.RaftAddress && (m.Voter || me.Machine != "")
 	})
 	rows, err := s.memberRows(ctx)
-	own := s.ownRow()
-	return err == nil && inGroup && !s.endsAccessRule(rows) && slices.ContainsFunc(rows, func(m *record.MetaMember) bool { return proto.Equal(m, own) })
+	return err == nil && inGroup && !s.endsAccessRule(rows) && slices.ContainsFunc(rows, s.isOwnRow)
+}
+
+// isOwnRow reports whether the row says all that the metadata should know about this server. The rows of a store that is
+// not migrated yet lack most fields.
+func (s *Server) isOwnRow(row *record.MetaMember) bool {
+	own := admin.PutMemberCommand(s.member()).GetPutMetaMember().GetMember()
+	if cluster, err := readStale(s.replica, state.ClusterRow); err == nil && featurelevel.NeedsMigration(cluster.GetSettings().GetFeatureLevel()) {
+		own.Machine, own.Zone, own.Encryption, own.AccessFlags = row.Machine, row.Zone, row.Encryption, row.AccessFlags
+	}
+	return proto.Equal(row, own)
 }
 
 // announce makes sure, until ctx ends, that the log has this server's addresses. It closes

@@ -168,24 +168,12 @@ func (s *Server) requireEncryptionAtFounding(ctx context.Context) error {
 // member returns s.self() with the folder's encryption state, the access flags and the zone added.
 func (s *Server) member() admin.Member {
 	m := s.self()
-	m.AccessFlags, m.Zone = s.accessFlagsToAnnounce(), s.zoneToAnnounce()
+	m.AccessFlags, m.Zone = s.cfg.accessFlags(), s.cfg.Zone
 	m.Encryption, m.RootKeyOnDisk = s.cfg.encryption, s.cfg.rootKeyOnDisk
 	if public := s.cfg.folder.Recovery(); len(public) > 0 {
 		m.RecoveryKey = sealed.NameOf(public)
 	}
 	return m
-}
-
-// ownRow returns the member record that the metadata should hold for this server, with only the fields that the
-// cluster's feature level supports.
-func (s *Server) ownRow() *record.MetaMember {
-	m := s.member()
-	if row, err := readStale(s.replica, state.ClusterRow); err == nil && row.GetSettings().GetFeatureLevel() < state.EncryptionLevel {
-		m = s.self()
-	} else if row.GetSettings().GetFeatureLevel() < state.RootKeyPlaceLevel {
-		m.RootKeyOnDisk = false
-	}
-	return admin.PutMemberCommand(m).GetPutMetaMember().GetMember()
 }
 
 // keepRecoverySlot wraps the folder key for each new recovery key, until ctx ends. It first waits until the state has

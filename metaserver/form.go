@@ -69,7 +69,7 @@ func loadOrCreateIdentity(ctx context.Context, cfg Config, own ports) (identity,
 				return identity{}, err
 			}
 		}
-		id = identity{Format: featurelevel.Automatic, Cluster: cluster, Server: securerandom.ID(), Join: cfg.Join}
+		id = identity{Format: featurelevel.Floor, Cluster: cluster, Server: securerandom.ID(), Join: cfg.Join}
 	case cfg.RestoreFrom != "":
 		if err := cfg.checkRestoreGeneration(); err != nil {
 			return identity{}, err
@@ -78,7 +78,7 @@ func loadOrCreateIdentity(ctx context.Context, cfg Config, own ports) (identity,
 		if err != nil {
 			return identity{}, err
 		}
-		id = identity{Format: max(backup.Level, featurelevel.Automatic), Cluster: backup.Cluster, Server: securerandom.ID(), Restored: true}
+		id = identity{Format: max(backup.Level, featurelevel.Floor), Cluster: backup.Cluster, Server: securerandom.ID(), Restored: true}
 	default:
 		return identity{}, protocol.Errorf(protocol.InvalidArgument,
 			"%s is empty: start the first metaserver of a cluster with --bootstrap, every other one with --join and the admin address of one that runs", cfg.Dir)

@@ -3,6 +3,7 @@ package metaserver
 import (
 	"context"
 
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/metaserver/internal/upgrade"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -57,13 +58,16 @@ func (s *Server) adoptLevelOf(ctx context.Context, addr string) error {
 	if err != nil || h.Cluster != s.identity.Cluster {
 		return err // Another cluster refuses the join.
 	}
+	if err := featurelevel.CheckMetaserver(addr, h.FeatureLevel, h.SupportedLevel); err != nil {
+		return err
+	}
 	if err := s.cfg.refuseInsecure(h.KeysRequired); err != nil {
 		return err
 	}
 	return s.raiseFormat(min(h.FeatureLevel, identityFormat))
 }
 
-// askSupportedLevel returns the highest feature level of the build that a member runs now; 0 for a release before 0.6.
+// askSupportedLevel returns the highest feature level of the build that a member runs now; 0 if it does not say.
 func (s *Server) askSupportedLevel(ctx context.Context, id, addr string) (uint32, error) {
 	if id == s.ID() {
 		return state.FeatureLevel, nil

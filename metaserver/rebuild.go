@@ -98,7 +98,7 @@ func (f Folder) Rebuild(ctx context.Context, cluster protocol.ID, from []string,
 		return nil, err
 	}
 	d := &Draft{
-		id:      identity{Format: featurelevel.Automatic, Cluster: cluster, Server: securerandom.ID(), Restored: true, KeyID: own.Key().ID()},
+		id:      identity{Format: featurelevel.Floor, Cluster: cluster, Server: securerandom.ID(), Restored: true, KeyID: own.Key().ID()},
 		secrets: credentials.Folder{Dir: f.Dir, Key: own.Key()},
 	}
 	var replicas []replica.Config

@@ -69,7 +69,7 @@ func (s *Server) restore(rc replica.Config) error {
 		return protocol.Errorf(protocol.Disk, "restore: %w", err)
 	}
 	// The earlier try may have had a backup of another feature level.
-	s.identity.Format = max(backup.Level, featurelevel.Automatic)
+	s.identity.Format = max(backup.Level, featurelevel.Floor)
 	if err := s.identity.save(s.cfg.Dir); err != nil {
 		return err
 	}

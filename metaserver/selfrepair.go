@@ -221,7 +221,7 @@ func (m *damagedMember) explainFailure(cause error) error {
 
 // rebuild makes the folder that of a new member, if a quorum works without the old one.
 func (m *damagedMember) rebuild(ctx context.Context) error {
-	next := identity{Format: featurelevel.Automatic, Cluster: m.peers.Cluster, Server: securerandom.ID(), KeyID: m.key.ID(), Join: m.listAdminAddresses()}
+	next := identity{Format: featurelevel.Floor, Cluster: m.peers.Cluster, Server: securerandom.ID(), KeyID: m.key.ID(), Join: m.listAdminAddresses()}
 	if len(next.Join) == 0 {
 		return protocol.Errorf(protocol.Unavailable, "no other metaserver is known")
 	}

@@ -19,7 +19,6 @@ import (
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/internal/credentials"
-	"github.com/ashlar/ashlar/metaserver/internal/peerflags"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/protocol"
@@ -51,7 +50,6 @@ type Server struct {
 	nodes      nodes
 	admin      *admin.Client
 	api        *api.API
-	peerFlags  *peerflags.Watcher
 	dispatcher *dispatch.Dispatcher
 	leading    atomic.Bool
 	met        atomic.Uint32 // the highest generation that a blockserver had met at the start
@@ -114,14 +112,14 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		duplicates: make(chan *link.Duplicate, maxDuplicates),
 	}
 	if err = s.identify(ctx); err == nil {
-		err = s.openReplica()
+		err = s.openReplica(ctx)
 	}
 	if err != nil {
 		p.close()
 		return nil, err
 	}
-	if err := s.raiseFormat(featurelevel.Automatic); err != nil {
-		cfg.Logger.Warn("this server announces the feature level of an earlier release until its folder is writable", "error", err)
+	if err := s.raiseFormat(featurelevel.Floor); err != nil {
+		cfg.Logger.Warn("the store cannot be migrated until this folder is writable", "error", err)
 	}
 	s.wire()
 	s.nodes.replacesLeader.Store(cfg.ReplaceRunningCluster && s.isRestoring())
@@ -177,7 +175,7 @@ func (s *Server) identify(ctx context.Context) (err error) {
 	return s.cfg.trust.CheckID(s.ID())
 }
 
-func (s *Server) openReplica() error {
+func (s *Server) openReplica(ctx context.Context) error {
 	s.announcedLevel.Store(s.identity.Format)
 	s.repairs.load(s.cfg.Dir)
 	rc := s.cfg.Replica
@@ -207,6 +205,9 @@ func (s *Server) openReplica() error {
 	default:
 		// Free the disk space left by an earlier recovery attempt that the operator did not accept.
 		err = os.RemoveAll(filepath.Join(s.cfg.Dir, successorFolder))
+	}
+	if err == nil {
+		err = s.refuseRollingMigration(ctx, rc)
 	}
 	if err != nil {
 		return errors.Join(err, rc.Listener.Close())
@@ -249,7 +250,6 @@ func (s *Server) startBackground() {
 		s.background.Go(func() { s.rememberNames(ctx) })
 		s.background.Go(func() { s.maintainKeys(ctx) })
 		s.background.Go(func() { s.api.RecordFindings(ctx) })
-		s.background.Go(func() { s.peerFlags.Run(ctx) })
 		if s.cfg.Replica.Witness != nil {
 			s.background.Go(func() { s.watchService(ctx) })
 		}

@@ -58,7 +58,7 @@ func (id identity) beginRecovery(ctx context.Context, cfg Config, own ports) (id
 	}
 	cfg.Join = slices.Concat(cfg.Join, id.Join)
 	next := id
-	next.Format = max(id.Format, featurelevel.Automatic)
+	next.Format = max(id.Format, featurelevel.Floor)
 	next.Server, next.Bootstrap, next.Join, next.Restored, next.Formed = securerandom.ID(), false, nil, true, false
 	l, err := next.buildSuccessor(ctx, cfg, own)
 	if err == nil {

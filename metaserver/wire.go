@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/internal/disk/device"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/network/hostport"
@@ -42,7 +43,6 @@ func (s *Server) wire() {
 		Cluster: s.identity.Cluster, MaxConnsPerHost: maxQuestions, MaxAnswer: 64 << 10,
 		Timeout: firstRequestTimeout, Trust: s.cfg.trust, Servers: trust.Block | trust.Meta, Relays: s.relays,
 	})
-	s.peerFlags = s.newPeerFlags()
 	s.nodes.client = rpc.NewClient(rpc.ClientConfig{
 		Cluster: s.Cluster(), Timeout: dispatch.DefaultOrderTimeout, MaxConnsPerHost: 4, MaxAnswer: maxNodeResponse, Trust: s.cfg.trust, Servers: trust.Block,
 		Relays: s.relays,
@@ -92,7 +92,7 @@ func (s *Server) wire() {
 		Ended: s.dispatcher.WakeLoops, AwaitUnreference: s.dispatcher.AwaitUnreference, Work: s.dispatcher, Members: admin.NewMembership(ports),
 		ProposeInBreakGlassMode: s.replica.ProposeInBreakGlassMode, ViewAsFollower: s.replica.ViewAsFollower,
 		Sealer: s.secrets.Sealer, Open: s.cfg.trust == nil || s.cfg.Insecure, RequireKeys: s.cfg.RequireKeys, MinIOAccess: s.cfg.MinIOAccess,
-		PeerFlags: s.peerFlags, WhyBehind: s.whyBehind, Metrics: api.NewMetrics(s.registry), Logger: s.cfg.Logger,
+		WhyBehind: s.whyBehind, Metrics: api.NewMetrics(s.registry), Logger: s.cfg.Logger,
 		Now: s.cfg.now, Clock: s.askClock, Release: s.askRelease, Repairs: s.askRepairs, PlanUpgrade: s.dispatcher.PlanUpgrade, BackupEvery: s.cfg.BackupEvery,
 		Device: device.Of(s.cfg.Dir), Users: s.dispatcher.Users(), Webhooks: s.dispatcher.Notifier(), BackupFailure: s.dispatcher.Backups().WhyGarbageWaits,
 		CountLostBackupBlocks: s.dispatcher.Backups().CountLostBlocks,
@@ -222,6 +222,10 @@ func (s *Server) ping(ctx context.Context, addr string) (*pb.BlockserverStatus, 
 	}
 	if err == nil && st.GetHighestSeen().GetGeneration() > s.generation() {
 		s.reportLaterGeneration(ctx, addr, st.GetHighestSeen())
+	}
+	// Such a node counts as down, so it gets no orders, and clients avoid it. The migration reads its status all the same.
+	if err == nil && st.GetSupportedLevel() < featurelevel.Floor {
+		err = protocol.Errorf(protocol.Unsupported, "it runs a release before %s; install this release there", featurelevel.FloorRelease)
 	}
 	return st, err
 }

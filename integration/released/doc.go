@@ -29,6 +29,6 @@
 // Then copy the chart's values.yaml and the last routes.txt to DIR, and add the new paths of docs/internals/roles.md.
 // Remove api.zip.zst of the release before, empty the list of moved packages in sdk_test.go, and add the commit to
 // cluster.Releases. Raise release.Number and the chart's version, and check that release.Previous names the oldest
-// release of each feature level. Leave featurelevel.Automatic, so that a cluster that skips a release keeps its way
+// release of each feature level. Leave featurelevel.Floor, so that a cluster that skips a release keeps its way
 // back. Change nothing else in the folder of a release.
 package released

@@ -236,7 +236,7 @@ func TestAdoptBesideReleasedGateway(t *testing.T) {
 	}
 	wait.Within(t, ctx, "the feature level to rise", func() bool {
 		status, err := sdk.Status(ctx)
-		return err == nil && status.GetFeatureLevel() == featurelevel.Automatic
+		return err == nil && status.GetFeatureLevel() == featurelevel.Floor
 	})
 	closed := endClosing()
 	checkSharedBuckets(t, ctx, sdk, old, upgraded)

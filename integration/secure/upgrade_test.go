@@ -60,7 +60,7 @@ func TestUpgrade(t *testing.T) {
 	end()
 	read(t, ctx, client.Config{Endpoints: c.Endpoints()}, before)
 
-	for m, cause := range map[*cluster.Member]string{c.Meta[0]: fmt.Sprintf("ashlar-meta.json has format %d; this build knows 1", featurelevel.Automatic), c.Block[0]: "has format 4; this program reads format 1"} {
+	for m, cause := range map[*cluster.Member]string{c.Meta[0]: fmt.Sprintf("ashlar-meta.json has format %d; this build knows 1", featurelevel.Floor), c.Block[0]: "has format 4; this program reads format 1"} {
 		if err := m.Stop(); err != nil {
 			t.Fatalf("%s: %v: %s", m.Name, err, m.LogTail())
 		}

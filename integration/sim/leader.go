@@ -130,7 +130,7 @@ func (s *server) raiseLevel() {
 	if uint64(s.w.step) < s.w.opt.Seed%1000 && !s.w.calm {
 		return
 	}
-	c, _, err := state.PlanLevelRaise(s.table, nil)
+	c, err := state.PlanLevelRaise(s.table, nil)
 	if err != nil {
 		s.w.fail("state", "level: %v", err)
 	}

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -33,7 +34,7 @@ func (a *API) status(ctx context.Context, q *pb.ClusterStatusRequest) (*pb.Clust
 	if ans.AccessRules, err = a.AccessRules(ctx); err != nil {
 		return nil, err
 	}
-	ans.AnsweredBy, ans.Padding = a.cfg.Self, q.GetPadding()
+	ans.AnsweredBy, ans.SupportedLevel, ans.Padding = a.cfg.Self, state.FeatureLevel, q.GetPadding()
 	ans.Reports = a.reports.count()
 	if !isOperator(ctx) {
 		hideReasons(ans)

@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/internal/cluster/release"
 	"github.com/ashlar/ashlar/metaserver/internal/upgrade"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -41,7 +40,8 @@ func (v *upgradeView) read(r state.Reader) (err error) {
 // blockserver from levelOf.
 func (l *leading) surveyServers(ctx context.Context, v upgradeView,
 	levelOf func(context.Context, protocol.NodeID, *record.Node) (level uint32, responds bool),
-) (s upgrade.Survey) {
+) upgrade.Survey {
+	s := v.NewSurvey()
 	if l.cfg.SupportedLevel == nil {
 		return s
 	}
@@ -90,14 +90,14 @@ func (l *leading) recallNodeLevel(_ context.Context, id protocol.NodeID, n *reco
 
 // askNodeLevel is for steps that cannot be undone: a node may have stopped or gone back since its last ping.
 func (l *leading) askNodeLevel(ctx context.Context, id protocol.NodeID, n *record.Node) (level uint32, responds bool) {
-	st, err := l.cfg.Ping(ctx, n.GetAddress())
-	return st.GetSupportedLevel(), err == nil && protocol.NodeID(st.GetNode()) == id
+	st, _ := l.cfg.Ping(ctx, n.GetAddress()) // The status of a node that is too old comes with an error.
+	return st.GetSupportedLevel(), protocol.NodeID(st.GetNode()) == id
 }
 
 // countWeek begins, confirms or ends the week after which the upgrade is finalized.
 func (l *leading) countWeek(ctx context.Context, v upgradeView) error {
 	survey := l.surveyServers(ctx, v, l.recallNodeLevel)
-	if l.cfg.SupportedLevel == nil || v.Level() < featurelevel.Automatic || v.State() != pb.Upgrade_PENDING {
+	if l.cfg.SupportedLevel == nil || v.State() != pb.Upgrade_PENDING {
 		return nil
 	}
 	now := l.elapsed(v.Cluster)
@@ -142,6 +142,8 @@ func (d *Dispatcher) PlanUpgrade(ctx context.Context, to pb.Upgrade_State) (*rec
 	switch {
 	case to != pb.Upgrade_PENDING && to != pb.Upgrade_HELD && to != pb.Upgrade_FINALIZING:
 		return nil, protocol.Errorf(protocol.InvalidArgument, "an upgrade can be set to PENDING, HELD or FINALIZING, not to %s", to)
+	case v.State() == pb.Upgrade_MIGRATING:
+		return nil, protocol.Errorf(protocol.Unavailable, "the store is still being migrated; `ashlar doctor` says what that waits for")
 	case isFinal && to == pb.Upgrade_HELD:
 		return nil, protocol.Errorf(protocol.PreconditionFailed,
 			"there is no upgrade to hold: the servers can no longer go back to a release before %s, and going back to that release or a later one needs no hold",
@@ -167,7 +169,7 @@ func (d *Dispatcher) describeUpgrade(ctx context.Context, l *leading, s *pb.Clus
 		if err != nil {
 			return err
 		}
-		s.FeatureLevel, s.Upgrade.State, s.Upgrade.PreviousRelease = p.Level(), p.State(), p.PreviousRelease()
+		s.FeatureLevel, s.Upgrade.State, s.Upgrade.PreviousRelease = p.Level(), p.State(), release.Previous(p.Level())
 		now := int64(p.Cluster.GetElapsedMs())
 		if l != nil && p.State() != pb.Upgrade_FINALIZED {
 			now = l.elapsed(p.Cluster)

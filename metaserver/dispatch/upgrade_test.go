@@ -42,9 +42,9 @@ func newUpgradeBed(t *testing.T) *upgradeBed {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &upgradeBed{bed: newBedAt(t, m, rows, featurelevel.Automatic, 1), stop: func() {}}
-	b.announce("a", featurelevel.Automatic)
-	b.announce("b", featurelevel.Automatic)
+	b := &upgradeBed{bed: newBedAt(t, m, rows, featurelevel.Floor, 1), stop: func() {}}
+	b.announce("a", featurelevel.Floor)
+	b.announce("b", featurelevel.Floor)
 	b.changeLeader()
 	return b
 }

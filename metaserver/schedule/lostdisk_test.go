@@ -47,7 +47,7 @@ func TestLostDisk(t *testing.T) {
 // shows the counts of the disks that are left.
 func (b *bed) restartWithDisks(node uint32, starts ...[]uint64) {
 	for b.m.Level() < state.FeatureLevel {
-		raise, _, err := state.PlanLevelRaise(b.table, nil)
+		raise, err := state.PlanLevelRaise(b.table, nil)
 		if err != nil {
 			b.tb.Fatal(err)
 		}

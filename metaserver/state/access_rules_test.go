@@ -98,7 +98,7 @@ func TestAccessRulesWaitForLevel7(t *testing.T) {
 	if err != nil || members[0].AccessFlags != nil || m.accessRules() != nil {
 		t.Fatalf("level 6 stores %v and %v (%v)", members, m.accessRules(), err)
 	}
-	raise, _, err := state.PlanLevelRaise(m.table, []string{"a"})
+	raise, err := state.PlanLevelRaise(m.table, []string{"a"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -82,7 +82,7 @@ func TestMaxRevoked(t *testing.T) {
 	m.mustApply(revokeCommand(0))
 	m.wantRevoked(0, full)
 
-	raise, _, err := state.PlanLevelRaise(m.table, nil)
+	raise, err := state.PlanLevelRaise(m.table, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

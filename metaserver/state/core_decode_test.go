@@ -223,6 +223,12 @@ func TestLevelsIgnoreLaterFields(t *testing.T) {
 	t.Run("level 8", func(t *testing.T) {
 		testIgnoresLaterFields(t, 8, samplesAt(8, sampleLevel2(), sampleLevel3(), sampleLevel4(), sampleLevel5(), sampleLevel6(), sampleLevel7(), sampleLevel8()))
 	})
+	t.Run("level 9", func(t *testing.T) {
+		later := [][]*record.Command{
+			sampleLevel2(), sampleLevel3(), sampleLevel4(), sampleLevel5(), sampleLevel6(), sampleLevel7(), sampleLevel8(), sampleLevel9(),
+		}
+		testIgnoresLaterFields(t, 9, samplesAt(9, later...))
+	})
 }
 
 // testIgnoresLaterFields adds fields that the release of a level does not know to the samples.
@@ -348,7 +354,7 @@ func TestLevelRisesInEntry(t *testing.T) {
 		m := newMachine(t)
 		m.bootstrapAt(1, 0)
 		command := c.command(m)
-		raise, _, err := state.PlanLevelRaise(m.table, nil)
+		raise, err := state.PlanLevelRaise(m.table, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -91,15 +91,16 @@ import (
 //	   the row of a node names its machine, and that of a metaserver its zone (node_register.go, cluster_members.go)
 //	   new layouts spread the copies in a zone over its machines (layout_table.go)
 //	   the restore of a deleted bucket spares an old version that a client has made current meanwhile (version_restore.go)
-const FeatureLevel = 9
+//	10 a member that does not support it is refused, as at every level
+const FeatureLevel = 10
 
 // Level returns the current feature level; 0 before Bootstrap.
 func (m *Machine) Level() uint32 { return m.cluster.Settings.GetFeatureLevel() }
 
-// level returns the current feature level. A command that changed with level 9 has this
+// level returns the current feature level. A command that changed with level 10 has this
 // form:
 //
-//	if a.level() >= 9 { ... }
+//	if a.level() >= 10 { ... }
 //
 // Below the new feature level, a command must behave exactly as in older builds. decodeCommands hides newer message
 // fields at lower levels, so such a field needs no level check. A new field of Command itself, a new enum value and a
@@ -127,39 +128,36 @@ func (a *applier) guardLevel(needed uint32) error {
 const maxUncountedTrash = 10_000
 
 // PlanLevelRaise returns the command that raises the feature level to the highest one that this build and all members
-// support, or nil if the level is that high already. members are the ids of the Raft group's members. behind is the
-// first member with the lowest supported level, if that level is below this build's.
-func PlanLevelRaise(r Reader, members []string) (raise *record.Command, behind string, err error) {
+// support, or nil if the level is that high already. members are the ids of the Raft group's members.
+func PlanLevelRaise(r Reader, members []string) (raise *record.Command, err error) {
 	cluster, err := ClusterRow(r)
 	if err != nil || cluster.Settings == nil || cluster.Settings.FeatureLevel >= FeatureLevel {
-		return nil, "", err
+		return nil, err
 	}
 	rows, err := MetaMembers(r)
 	if err != nil {
-		return nil, "", err
+		return nil, err
 	}
 	level := uint32(FeatureLevel)
 	announced := make(map[string]bool, len(rows))
 	for _, m := range rows {
 		announced[m.Id] = true
-		if m.FeatureLevel < level {
-			level, behind = m.FeatureLevel, m.Id
-		}
+		level = min(level, m.FeatureLevel)
 	}
 	if n := cluster.Counters; !cluster.UsageCounted && n.GetTrashObjects()+n.GetObjects()+n.GetNoncurrentObjects() > maxUncountedTrash {
 		level = min(level, 3)
 	}
 	if level <= max(cluster.Settings.FeatureLevel, 1) {
-		return nil, behind, nil
+		return nil, nil
 	}
 	for _, id := range members {
 		if !announced[id] {
-			return nil, id, nil
+			return nil, nil
 		}
 	}
 	settings := knownSettingsFields(cluster.Settings)
 	settings.FeatureLevel = level
 	return &record.Command{Body: &record.Command_PutSettings{PutSettings: &record.PutSettings{
 		Settings: settings, IfVersion: cluster.SettingsVersion,
-	}}}, behind, nil
+	}}}, nil
 }

@@ -25,24 +25,24 @@ func bootstrapCommand(level uint32) *record.Command {
 func TestRaiseLevel(t *testing.T) {
 	m := newMachine(t)
 	m.applyOne(bootstrapCommand(1))
-	raise := func(members ...string) (*record.Command, string) {
+	raise := func(members ...string) *record.Command {
 		t.Helper()
-		c, behind, err := state.PlanLevelRaise(m.table, members)
+		c, err := state.PlanLevelRaise(m.table, members)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return c, behind
+		return c
 	}
 	m.applyOne(announceCommand("a", 2))
 	m.applyOne(announceCommand("b", 1))
-	if c, behind := raise("a", "b"); c != nil || behind != "b" {
-		t.Fatalf("raised while b announces level 1: %v, %q", c, behind)
+	if c := raise("a", "b"); c != nil {
+		t.Fatalf("raised while b announces level 1: %v", c)
 	}
 	m.applyOne(announceCommand("b", 2))
-	if c, behind := raise("a", "b", "c"); c != nil || behind != "c" {
-		t.Fatalf("raised while the log does not know c: %v, %q", c, behind)
+	if c := raise("a", "b", "c"); c != nil {
+		t.Fatalf("raised while the log does not know c: %v", c)
 	}
-	c, _ := raise("a", "b")
+	c := raise("a", "b")
 	if c == nil {
 		t.Fatal("not raised although everybody is ready")
 	}
@@ -69,11 +69,11 @@ func TestRaiseLevel(t *testing.T) {
 	m.mustApply(announceCommand("a", 3))
 	m.mustApply(announceCommand("c", 2))
 	m.mustApply(announceCommand("b", 3))
-	if c, behind := raise("a", "b", "c"); c != nil || behind != "c" {
-		t.Fatalf("raised while c, which has joined at level 2, knows no more: %v, %q", c, behind)
+	if c := raise("a", "b", "c"); c != nil {
+		t.Fatalf("raised while c, which has joined at level 2, knows no more: %v", c)
 	}
 	m.mustApply(announceCommand("c", 3))
-	c, _ = raise("a", "b", "c")
+	c = raise("a", "b", "c")
 	if m.mustApply(c); m.Level() != 3 {
 		t.Fatalf("level %d although everybody knows level 3", m.Level())
 	}
@@ -83,12 +83,12 @@ func TestRaiseLevel(t *testing.T) {
 	for _, id := range []string{"a", "b", "c"} {
 		m.mustApply(announceCommand(id, state.FeatureLevel))
 	}
-	c, _ = raise("a", "b", "c")
+	c = raise("a", "b", "c")
 	if m.mustApply(c); m.Level() != state.FeatureLevel {
 		t.Fatalf("level %d although everybody runs this build", m.Level())
 	}
-	if c, behind := raise("a", "b"); c != nil || behind != "" {
-		t.Errorf("raised again: %v, %q", c, behind)
+	if c := raise("a", "b"); c != nil {
+		t.Errorf("raised again: %v", c)
 	}
 }
 

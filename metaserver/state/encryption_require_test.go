@@ -105,7 +105,7 @@ func TestEncryptionOfNodesFromLevel3(t *testing.T) {
 	if s := m.encryptionStatus(); s.Nodes[0].Encryption != nil || s.Members[0].Encryption != nil {
 		t.Fatalf("level 3 stores the encryption: %v", s)
 	}
-	raise, _, err := state.PlanLevelRaise(m.table, []string{"m1"})
+	raise, err := state.PlanLevelRaise(m.table, []string{"m1"})
 	if err != nil {
 		t.Fatal(err)
 	}

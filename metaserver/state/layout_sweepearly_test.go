@@ -199,7 +199,7 @@ func TestSweepTakesTurnsAfterAnUpgrade(t *testing.T) {
 	if c.stepSweep(50); len(c.sweep().EarlyProgress) > 0 {
 		t.Fatal("the sweep has a field that level 4 does not know")
 	}
-	raise, _, err := state.PlanLevelRaise(c.table, nil)
+	raise, err := state.PlanLevelRaise(c.table, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

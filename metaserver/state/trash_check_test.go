@@ -225,7 +225,7 @@ func TestLargeTrashIsCountedBeforeLevel4(t *testing.T) {
 		d.changeCluster(func(row *record.Cluster) {
 			row.Counters.TrashObjects, row.Counters.Objects, row.Counters.NoncurrentObjects, row.UsageCounted = c.each, c.each, c.each, c.counted
 		})
-		if raise, _, err := state.PlanLevelRaise(d, nil); err != nil || raise.GetPutSettings().GetSettings().GetFeatureLevel() != c.level {
+		if raise, err := state.PlanLevelRaise(d, nil); err != nil || raise.GetPutSettings().GetSettings().GetFeatureLevel() != c.level {
 			t.Errorf("%+v: %v, %v", c, raise, err)
 		}
 	}

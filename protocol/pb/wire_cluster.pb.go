@@ -86,6 +86,8 @@ const (
 	Upgrade_FINALIZING Upgrade_State = 3
 	// The cluster is at the feature level of the responding metaserver's release.
 	Upgrade_FINALIZED Upgrade_State = 4
+	// The store is from a release before the previous one, and takes no changes until its feature level has risen.
+	Upgrade_MIGRATING Upgrade_State = 5
 )
 
 // Enum value maps for Upgrade_State.
@@ -96,6 +98,7 @@ var (
 		2: "HELD",
 		3: "FINALIZING",
 		4: "FINALIZED",
+		5: "MIGRATING",
 	}
 	Upgrade_State_value = map[string]int32{
 		"UNKNOWN":    0,
@@ -103,6 +106,7 @@ var (
 		"HELD":       2,
 		"FINALIZING": 3,
 		"FINALIZED":  4,
+		"MIGRATING":  5,
 	}
 )
 
@@ -1057,9 +1061,10 @@ type ClusterStatus struct {
 	// Absent if new buckets get copies.
 	NewBuckets  *NewBuckets  `protobuf:"bytes,340,opt,name=new_buckets,json=newBuckets,proto3" json:"new_buckets,omitempty"`
 	WrongParity *WrongParity `protobuf:"bytes,341,opt,name=wrong_parity,json=wrongParity,proto3" json:"wrong_parity,omitempty"`
-	// Absent if the responding metaserver runs a release before 0.6.
-	Upgrade *Upgrade `protobuf:"bytes,900,opt,name=upgrade,proto3" json:"upgrade,omitempty"`
-	// What the responding metaserver enforces. Absent if it runs a release before 0.7.
+	Upgrade     *Upgrade     `protobuf:"bytes,900,opt,name=upgrade,proto3" json:"upgrade,omitempty"`
+	// The highest feature level of the responding metaserver's release. Release 0.9 and earlier ones leave it out.
+	SupportedLevel uint32 `protobuf:"varint,1300,opt,name=supported_level,json=supportedLevel,proto3" json:"supported_level,omitempty"`
+	// What the responding metaserver enforces.
 	AccessRules *AccessRules `protobuf:"bytes,1000,opt,name=access_rules,json=accessRules,proto3" json:"access_rules,omitempty"`
 	// That of the request.
 	Padding       []byte `protobuf:"bytes,1086,opt,name=padding,proto3" json:"padding,omitempty"`
@@ -1398,6 +1403,13 @@ func (x *ClusterStatus) GetUpgrade() *Upgrade {
 	return nil
 }
 
+func (x *ClusterStatus) GetSupportedLevel() uint32 {
+	if x != nil {
+		return x.SupportedLevel
+	}
+	return 0
+}
+
 func (x *ClusterStatus) GetAccessRules() *AccessRules {
 	if x != nil {
 		return x.AccessRules
@@ -1533,7 +1545,7 @@ func (x *AccessFlags) GetAcceptsPlain() bool {
 type Upgrade struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	State Upgrade_State          `protobuf:"varint,1,opt,name=state,proto3,enum=ashlar.v1.Upgrade_State" json:"state,omitempty"`
-	// Such as "0.5".
+	// Such as "0.9".
 	PreviousRelease string `protobuf:"bytes,2,opt,name=previous_release,json=previousRelease,proto3" json:"previous_release,omitempty"`
 	// While PENDING: the counted time that is left of the week. Absent if the week has not begun.
 	LeftMs *uint64 `protobuf:"varint,3,opt,name=left_ms,json=leftMs,proto3,oneof" json:"left_ms,omitempty"`
@@ -1953,8 +1965,6 @@ type MemberListAnswer struct {
 	SupportedLevel uint32 `protobuf:"varint,900,opt,name=supported_level,json=supportedLevel,proto3" json:"supported_level,omitempty"`
 	// The latest repairs of the responding metaserver's files, the oldest first. Only operators and servers get them.
 	Repairs []*MetadataRepair `protobuf:"bytes,950,rep,name=repairs,proto3" json:"repairs,omitempty"`
-	// Those of the responding metaserver. Absent if it runs a release before 0.7.
-	AccessFlags *AccessFlags `protobuf:"bytes,1000,opt,name=access_flags,json=accessFlags,proto3" json:"access_flags,omitempty"`
 	// As in BlockserverStatus, for the responding metaserver.
 	IsStopping    bool `protobuf:"varint,1260,opt,name=is_stopping,json=isStopping,proto3" json:"is_stopping,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2029,13 +2039,6 @@ func (x *MemberListAnswer) GetSupportedLevel() uint32 {
 func (x *MemberListAnswer) GetRepairs() []*MetadataRepair {
 	if x != nil {
 		return x.Repairs
-	}
-	return nil
-}
-
-func (x *MemberListAnswer) GetAccessFlags() *AccessFlags {
-	if x != nil {
-		return x.AccessFlags
 	}
 	return nil
 }
@@ -3573,7 +3576,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\n" +
 	"SharedDisk\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12\x17\n" +
-	"\ais_kept\x18\x02 \x01(\bR\x06isKept\"\x9d\x0f\n" +
+	"\ais_kept\x18\x02 \x01(\bR\x06isKept\"\xc7\x0f\n" +
 	"\rClusterStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12#\n" +
@@ -3626,7 +3629,9 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\vnew_buckets\x18\xd4\x02 \x01(\v2\x15.ashlar.v1.NewBucketsR\n" +
 	"newBuckets\x12:\n" +
 	"\fwrong_parity\x18\xd5\x02 \x01(\v2\x16.ashlar.v1.WrongParityR\vwrongParity\x12-\n" +
-	"\aupgrade\x18\x84\a \x01(\v2\x12.ashlar.v1.UpgradeR\aupgrade\x12:\n" +
+	"\aupgrade\x18\x84\a \x01(\v2\x12.ashlar.v1.UpgradeR\aupgrade\x12(\n" +
+	"\x0fsupported_level\x18\x94\n" +
+	" \x01(\rR\x0esupportedLevel\x12:\n" +
 	"\faccess_rules\x18\xe8\a \x01(\v2\x16.ashlar.v1.AccessRulesR\vaccessRules\x12\x19\n" +
 	"\apadding\x18\xbe\b \x01(\fR\apaddingB\x0e\n" +
 	"\f_lost_blocks\"U\n" +
@@ -3640,19 +3645,20 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x05Value\x12\t\n" +
 	"\x05UNSET\x10\x00\x12\x06\n" +
 	"\x02ON\x10\x01\x12\a\n" +
-	"\x03OFF\x10\x02\"\xf6\x01\n" +
+	"\x03OFF\x10\x02\"\x85\x02\n" +
 	"\aUpgrade\x12.\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x18.ashlar.v1.Upgrade.StateR\x05state\x12)\n" +
 	"\x10previous_release\x18\x02 \x01(\tR\x0fpreviousRelease\x12\x1c\n" +
 	"\aleft_ms\x18\x03 \x01(\x04H\x00R\x06leftMs\x88\x01\x01\x12\x1a\n" +
-	"\bobstacle\x18\x04 \x01(\tR\bobstacle\"J\n" +
+	"\bobstacle\x18\x04 \x01(\tR\bobstacle\"Y\n" +
 	"\x05State\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aPENDING\x10\x01\x12\b\n" +
 	"\x04HELD\x10\x02\x12\x0e\n" +
 	"\n" +
 	"FINALIZING\x10\x03\x12\r\n" +
-	"\tFINALIZED\x10\x04B\n" +
+	"\tFINALIZED\x10\x04\x12\r\n" +
+	"\tMIGRATING\x10\x05B\n" +
 	"\n" +
 	"\b_left_ms\"\xe2\x02\n" +
 	"\x11ClusterSetRequest\x12\x1e\n" +
@@ -3690,7 +3696,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x11MemberListRequest\x12&\n" +
 	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x12\x1e\n" +
 	"\n" +
-	"with_disks\x18\xea\b \x01(\bR\twithDisks\"\xd5\x02\n" +
+	"with_disks\x18\xea\b \x01(\bR\twithDisks\"\xa1\x02\n" +
 	"\x10MemberListAnswer\x12/\n" +
 	"\amembers\x18\x01 \x03(\v2\x15.ashlar.v1.MetaMemberR\amembers\x12\x1f\n" +
 	"\vanswered_by\x18\x02 \x01(\tR\n" +
@@ -3699,10 +3705,9 @@ const file_wire_cluster_proto_rawDesc = "" +
 	" \x01(\x04R\x06device\x12\x19\n" +
 	"\arelease\x18\xe7\x04 \x01(\tR\arelease\x12(\n" +
 	"\x0fsupported_level\x18\x84\a \x01(\rR\x0esupportedLevel\x124\n" +
-	"\arepairs\x18\xb6\a \x03(\v2\x19.ashlar.v1.MetadataRepairR\arepairs\x12:\n" +
-	"\faccess_flags\x18\xe8\a \x01(\v2\x16.ashlar.v1.AccessFlagsR\vaccessFlags\x12 \n" +
+	"\arepairs\x18\xb6\a \x03(\v2\x19.ashlar.v1.MetadataRepairR\arepairs\x12 \n" +
 	"\vis_stopping\x18\xec\t \x01(\bR\n" +
-	"isStopping\"v\n" +
+	"isStoppingJ\x06\b\xe8\a\x10\xe9\a\"v\n" +
 	"\x0eMetadataRepair\x12\x17\n" +
 	"\aunix_ms\x18\x01 \x01(\x03R\x06unixMs\x12\x16\n" +
 	"\x06folder\x18\x02 \x01(\tR\x06folder\x12\x16\n" +
@@ -3928,32 +3933,31 @@ var file_wire_cluster_proto_depIdxs = []int32{
 	35, // 29: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
 	6,  // 30: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
 	17, // 31: ashlar.v1.MemberListAnswer.repairs:type_name -> ashlar.v1.MetadataRepair
-	10, // 32: ashlar.v1.MemberListAnswer.access_flags:type_name -> ashlar.v1.AccessFlags
-	35, // 33: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	24, // 34: ashlar.v1.FindingHistory.findings:type_name -> ashlar.v1.PastFinding
-	3,  // 35: ashlar.v1.PastFinding.severity:type_name -> ashlar.v1.Finding.Severity
-	33, // 36: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	39, // 37: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	31, // 38: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
-	31, // 39: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
-	28, // 40: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
-	26, // 41: ashlar.v1.FindingsAnswer.exports:type_name -> ashlar.v1.LastExport
-	23, // 42: ashlar.v1.FindingsAnswer.history:type_name -> ashlar.v1.FindingHistory
-	27, // 43: ashlar.v1.LastExport.shrunk:type_name -> ashlar.v1.ShrunkBucket
-	30, // 44: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
-	29, // 45: ashlar.v1.FreeSpace.shortfalls:type_name -> ashlar.v1.Shortfall
-	32, // 46: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
-	32, // 47: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
-	32, // 48: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
-	32, // 49: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
-	2,  // 50: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
-	3,  // 51: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	34, // 52: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
-	53, // [53:53] is the sub-list for method output_type
-	53, // [53:53] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	35, // 32: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	24, // 33: ashlar.v1.FindingHistory.findings:type_name -> ashlar.v1.PastFinding
+	3,  // 34: ashlar.v1.PastFinding.severity:type_name -> ashlar.v1.Finding.Severity
+	33, // 35: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	39, // 36: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	31, // 37: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
+	31, // 38: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
+	28, // 39: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
+	26, // 40: ashlar.v1.FindingsAnswer.exports:type_name -> ashlar.v1.LastExport
+	23, // 41: ashlar.v1.FindingsAnswer.history:type_name -> ashlar.v1.FindingHistory
+	27, // 42: ashlar.v1.LastExport.shrunk:type_name -> ashlar.v1.ShrunkBucket
+	30, // 43: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
+	29, // 44: ashlar.v1.FreeSpace.shortfalls:type_name -> ashlar.v1.Shortfall
+	32, // 45: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
+	32, // 46: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
+	32, // 47: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
+	32, // 48: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
+	2,  // 49: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
+	3,  // 50: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	34, // 51: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
+	52, // [52:52] is the sub-list for method output_type
+	52, // [52:52] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_wire_cluster_proto_init() }

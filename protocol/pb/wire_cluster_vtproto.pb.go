@@ -737,6 +737,13 @@ func (m *ClusterStatus) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.SupportedLevel != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.SupportedLevel))
+		i--
+		dAtA[i] = 0x51
+		i--
+		dAtA[i] = 0xa0
+	}
 	if m.BackupStoredBytes != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BackupStoredBytes))
 		i--
@@ -1684,18 +1691,6 @@ func (m *MemberListAnswer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		dAtA[i] = 0x4e
 		i--
 		dAtA[i] = 0xe0
-	}
-	if m.AccessFlags != nil {
-		size, err := m.AccessFlags.MarshalToSizedBufferVT(dAtA[:i])
-		if err != nil {
-			return 0, err
-		}
-		i -= size
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
-		i--
-		dAtA[i] = 0x3e
-		i--
-		dAtA[i] = 0xc2
 	}
 	if len(m.Repairs) > 0 {
 		for iNdEx := len(m.Repairs) - 1; iNdEx >= 0; iNdEx-- {
@@ -3484,6 +3479,9 @@ func (m *ClusterStatus) SizeVT() (n int) {
 	if m.BackupStoredBytes != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.BackupStoredBytes))
 	}
+	if m.SupportedLevel != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.SupportedLevel))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -3693,10 +3691,6 @@ func (m *MemberListAnswer) SizeVT() (n int) {
 			l = e.SizeVT()
 			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
-	}
-	if m.AccessFlags != nil {
-		l = m.AccessFlags.SizeVT()
-		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	if m.IsStopping {
 		n += 3
@@ -7391,6 +7385,25 @@ func (m *ClusterStatus) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 1300:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SupportedLevel", wireType)
+			}
+			m.SupportedLevel = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.SupportedLevel |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -8713,42 +8726,6 @@ func (m *MemberListAnswer) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Repairs = append(m.Repairs, &MetadataRepair{})
 			if err := m.Repairs[len(m.Repairs)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
-				return err
-			}
-			iNdEx = postIndex
-		case 1000:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field AccessFlags", wireType)
-			}
-			var msglen int
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				msglen |= int(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			if msglen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + msglen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			if m.AccessFlags == nil {
-				m.AccessFlags = &AccessFlags{}
-			}
-			if err := m.AccessFlags.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex

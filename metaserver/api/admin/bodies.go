@@ -60,6 +60,8 @@ type Hello struct {
 	// FeatureLevel is the cluster's feature level (which kinds of log entries are enabled), as this member has applied
 	// it. Older builds report 0.
 	FeatureLevel uint32 `json:"feature_level,omitempty"`
+	// SupportedLevel is the highest feature level of the member's release. Release 0.9 and earlier ones leave it out.
+	SupportedLevel uint32 `json:"supported_level,omitempty"`
 	// Encrypted says that backup files have to be encrypted (state.IsEncrypted). RecoveryPublicKey is the public half of
 	// the recovery key, in hex; empty if the cluster has none. With FeatureLevel 0, Encrypted means that the member cannot tell.
 	Encrypted         bool   `json:"encrypted,omitempty"`

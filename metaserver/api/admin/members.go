@@ -16,7 +16,7 @@ import (
 // hello responds with this server's id and cluster, and with the leader.
 func (s *server) hello(ctx context.Context, _ struct{}) (Hello, error) {
 	leader := s.cfg.Group().Leader
-	h := Hello{Cluster: s.cfg.Cluster(), Server: s.cfg.Self, Leader: leader, Authority: s.cfg.HasAuthority()}
+	h := Hello{Cluster: s.cfg.Cluster(), Server: s.cfg.Self, Leader: leader, Authority: s.cfg.HasAuthority(), SupportedLevel: state.FeatureLevel}
 	if h.Cluster.IsZero() {
 		return Hello{}, protocol.Errorf(protocol.Unavailable, "metaserver %s belongs to no cluster yet", s.cfg.Self)
 	}

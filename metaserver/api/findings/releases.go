@@ -25,7 +25,7 @@ func (j *judge) noteReleases() {
 		j.add(advice.MixedReleases, "", next,
 			"the servers run %d different releases: %s", len(groups), strings.Join(groups[:min(len(groups), maxNamed)], "; "))
 	}
-	if level := j.Status.GetFeatureLevel(); len(j.Releases) > 0 && level > 0 && level < state.FeatureLevel {
+	if level := j.Status.GetFeatureLevel(); len(j.Releases) > 0 && level >= featurelevel.Floor && level < state.FeatureLevel {
 		j.add(advice.FeatureLevel, "", j.adviseOnLevel(),
 			"the cluster is at feature level %d, so the features and safeguards of level %d are not in force", level, state.FeatureLevel)
 	}
@@ -37,12 +37,23 @@ func (j *judge) adviseOnLevel() steps {
 	switch {
 	case u.GetObstacle() != "":
 		return steps{advice.Read(u.GetObstacle())}
-	case j.Status.GetFeatureLevel() < featurelevel.Automatic:
-		return steps{advice.Wait("the feature level rises automatically once every metaserver is upgraded")}
 	case u.GetState() == pb.Upgrade_FINALIZING:
 		return steps{advice.Wait("the upgrade is being finalized")}
 	case u.GetState() == pb.Upgrade_HELD:
 		return steps{advice.Read("the upgrade is held"), finalize}
 	}
 	return steps{finalize, advice.Wait("or wait: that happens by itself a week after the upgrade, unless you run `ashlar cluster upgrade hold`").Else()}
+}
+
+// judgeMigration reports a store of an old release that takes no changes yet.
+func (j *judge) judgeMigration() {
+	level := j.Status.GetFeatureLevel()
+	if !featurelevel.NeedsMigration(level) {
+		return
+	}
+	next := advice.Wait("that takes seconds once all metaservers run this release")
+	if obstacle := j.Status.GetUpgrade().GetObstacle(); obstacle != "" {
+		next = advice.Read(obstacle)
+	}
+	j.add(advice.MigrationWaits, "", steps{next}, "the store has feature level %d, and takes no changes until it is migrated to level %d", level, featurelevel.Floor)
 }

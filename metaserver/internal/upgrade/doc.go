@@ -13,4 +13,7 @@
 // The record is an empty object in protocol.BackupBucket. The previous release replicates it like any object, and
 // clients cannot reach it. Every change names the version that it replaces, so the log decides between a hold and a
 // simultaneous finalization.
+//
+// A store below featurelevel.Floor is migrated first. Each metaserver marks its folder with that level at its start, and
+// announces it. The leader raises the level once all have, unless a blockserver responds with an older one.
 package upgrade

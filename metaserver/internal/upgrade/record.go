@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
-	"github.com/ashlar/ashlar/internal/cluster/release"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -15,6 +14,9 @@ import (
 
 // metadataKey is the key of the object's user metadata that has the Record as JSON.
 const metadataKey = "record1"
+
+// firstRecordedLevel is the lowest level whose upgrade may have left a record.
+const firstRecordedLevel = 6
 
 func objectName(level uint32) string { return fmt.Sprint("upgrade-to-level-", level) }
 
@@ -50,7 +52,7 @@ func Read(r state.Reader) (p Progress, err error) {
 	if p.Members, err = state.MetaMembers(r); err != nil {
 		return p, err
 	}
-	for level := uint32(featurelevel.Automatic + 1); level <= state.FeatureLevel; level++ {
+	for level := uint32(firstRecordedLevel); level <= state.FeatureLevel; level++ {
 		if err := p.readRecord(r, level); err != nil {
 			return p, err
 		}
@@ -59,14 +61,13 @@ func Read(r state.Reader) (p Progress, err error) {
 		p.Record = Record{Generation: generation, Held: p.Held}
 	}
 	// A member that has marked its folder cannot go back, even after a recovery.
-	if p.markedLevel() >= state.FeatureLevel {
+	if slices.ContainsFunc(p.Members, func(m *record.MetaMember) bool { return m.GetFeatureLevel() >= state.FeatureLevel }) {
 		p.Finalizing = true
 	}
 	return p, nil
 }
 
-// readRecord reads the record of the upgrade to a level, if it exists. Of an earlier release's record, only the hold
-// counts, and only until this release has written its own.
+// readRecord reads the record of the upgrade to a level, if it exists. That of an earlier release is only deleted.
 func (p *Progress) readRecord(r state.Reader, level uint32) error {
 	found, err := state.LookupObject(r, &pb.LookupRequest{Bucket: protocol.BackupBucket, Name: objectName(level)})
 	if protocol.KindOf(err) == protocol.NotFound {
@@ -76,36 +77,16 @@ func (p *Progress) readRecord(r state.Reader, level uint32) error {
 		return err
 	}
 	p.stored = append(p.stored, objectName(level))
-	var stored Record
+	if level < state.FeatureLevel {
+		return nil
+	}
+	p.version = found.GetObject().GetVersion()
 	for _, m := range found.GetObject().GetUserMetadata() {
-		if m.GetKey() == metadataKey && json.Unmarshal([]byte(m.GetValue()), &stored) != nil {
-			stored = Record{Held: true} // It may have been a hold, and an operator can replace it.
+		if m.GetKey() == metadataKey && json.Unmarshal([]byte(m.GetValue()), &p.Record) != nil {
+			p.Record = Record{Held: true} // It may have been a hold, and an operator can replace it.
 		}
 	}
-	switch {
-	case level == state.FeatureLevel:
-		p.Record, p.version = stored, found.GetObject().GetVersion()
-	case level > p.Level():
-		p.Record = Record{Held: stored.Held}
-	}
 	return nil
-}
-
-// markedLevel returns the highest level that the cluster, or the folder of one of its members, has.
-func (p Progress) markedLevel() uint32 {
-	level := p.Level()
-	for _, m := range p.Members {
-		level = max(level, m.GetFeatureLevel())
-	}
-	return level
-}
-
-// PreviousRelease returns the oldest release that the servers can go back to; or could, before the finalization began.
-func (p Progress) PreviousRelease() string {
-	if p.Finalizing {
-		return release.Previous(p.Level())
-	}
-	return release.Previous(p.markedLevel())
 }
 
 // Level returns the cluster's feature level.
@@ -116,6 +97,8 @@ func (p Progress) State() pb.Upgrade_State {
 	switch {
 	case p.Level() >= state.FeatureLevel:
 		return pb.Upgrade_FINALIZED
+	case featurelevel.NeedsMigration(p.Level()):
+		return pb.Upgrade_MIGRATING
 	case p.Finalizing:
 		return pb.Upgrade_FINALIZING
 	case p.Held:
@@ -126,15 +109,12 @@ func (p Progress) State() pb.Upgrade_State {
 
 // LevelToAnnounce returns the feature level that a metaserver of this release must mark its folder with, and announce.
 func (p Progress) LevelToAnnounce(member string) uint32 {
-	switch {
-	case !slices.ContainsFunc(p.Members, func(m *record.MetaMember) bool { return m.GetId() == member }):
-		// A server without a row is still replaying the past, in which a recovery may yet cancel the finalization.
-		return max(p.Level(), featurelevel.Automatic)
-	case p.Finalizing:
+	// A server without a row is still replaying the past, in which a recovery may yet cancel the finalization.
+	hasRow := slices.ContainsFunc(p.Members, func(m *record.MetaMember) bool { return m.GetId() == member })
+	if hasRow && p.Finalizing {
 		return state.FeatureLevel
 	}
-	// A member is ahead of the cluster if an earlier release has begun its own finalization.
-	return max(p.markedLevel(), featurelevel.Automatic)
+	return max(p.Level(), featurelevel.Floor)
 }
 
 // PlanReplace returns the command that stores next unless the record has changed since p; nil if next is stored already.

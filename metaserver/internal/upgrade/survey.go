@@ -5,40 +5,60 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // maxNamed bounds the servers that one message names.
 const maxNamed = 3
 
-// Survey names the servers that run an earlier release, and those that do not say which one they run.
-type Survey struct{ Outdated, Silent []string }
+// Survey names the servers whose release lacks a feature level, and those that do not say which one they run.
+type Survey struct {
+	Level            uint32
+	Outdated, Silent []string
+}
+
+// NewSurvey returns an empty survey for the next level that the cluster is to reach.
+func (p Progress) NewSurvey() Survey {
+	if p.State() == pb.Upgrade_MIGRATING {
+		return Survey{Level: featurelevel.Floor}
+	}
+	return Survey{Level: state.FeatureLevel}
+}
 
 // Add records the highest feature level that a server supports.
 func (s *Survey) Add(server string, level uint32, responds bool) {
 	switch {
 	case !responds:
 		s.Silent = append(s.Silent, server)
-	case level < state.FeatureLevel:
+	case level < s.Level:
 		s.Outdated = append(s.Outdated, server)
 	}
 }
 
-// Obstacle says what keeps the upgrade from being finalized, and what to do; "" if nothing does.
+// Obstacle says what keeps the upgrade from being finalized, or the store from being migrated, and what to do; "" if
+// nothing does.
 func (p Progress) Obstacle(s Survey) string {
-	switch {
-	case len(s.Outdated) > 0:
-		return "an earlier release still runs on " + nameSome(s.Outdated) + "; upgrade every server"
-	case len(s.Silent) > 0:
-		return "there is no response from " + nameSome(s.Silent) + "; start every server, or remove those that will not return"
-	}
 	var unmarked []string
 	for _, m := range p.Members {
 		if m.GetFeatureLevel() < p.LevelToAnnounce(m.GetId()) {
 			unmarked = append(unmarked, NameMetaserver(m.GetId(), m.GetClientAddress()))
 		}
 	}
-	if len(unmarked) > 0 {
+	isMigrating := p.State() == pb.Upgrade_MIGRATING
+	switch {
+	case len(s.Outdated) > 0:
+		return "an earlier release still runs on " + nameSome(s.Outdated) + "; upgrade every server"
+	case isMigrating && len(unmarked) > 0:
+		return "this release has not started on " + nameSome(unmarked) + "; start it there, or run `ashlar member remove` for a metaserver that will not return"
+	case isMigrating && !p.Cluster.GetUsageCounted():
+		return "the leader is counting the objects of each bucket; wait for that"
+	case isMigrating:
+		return ""
+	case len(s.Silent) > 0:
+		return "there is no response from " + nameSome(s.Silent) + "; start every server, or remove those that will not return"
+	case len(unmarked) > 0:
 		return "the new feature level is not yet announced by " + nameSome(unmarked) + "; if this lasts, see the log there"
 	}
 	return ""
