@@ -29,7 +29,7 @@ const (
 )
 
 // Releases is the one list of released commits, the oldest first. Package integration/released says how to add one.
-var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, "cf7ade5e", FifthRelease, SixthRelease, SeventhRelease, EighthRelease}
+var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, "cf7ade5e", FifthRelease, SixthRelease, SeventhRelease, EighthRelease, "2ccb1170c"}
 
 // LastRelease is the newest of Releases.
 var LastRelease = Releases[len(Releases)-1]
