@@ -1,6 +1,6 @@
 package protocol
 
-// The limits on IAM users, groups, roles, named policies and OIDC providers. They apply from feature level 4 on.
+// The limits on IAM users, groups, roles, named policies and OIDC providers.
 const (
 	// MaxIdentities bounds the total of users, groups, roles, named policies and providers per cluster, and
 	// MaxIdentitiesOfOwner per tenant.

@@ -28,14 +28,12 @@ const (
 	MaxNameLength = 1024
 	// MaxContentTypeLength bounds a content type, in bytes.
 	MaxContentTypeLength = 255
-	// MaxUserMetadata bounds the sum of all user metadata keys and values. From feature
-	// level 2 on, Ashlar's own keys do not count.
+	// MaxUserMetadata bounds the sum of all user metadata keys and values. Ashlar's own keys do not count.
 	MaxUserMetadata = 2 << 10
-	// MaxOwnMetadata bounds the sum of Ashlar's own metadata keys and their values, from
-	// feature level 2 on. These keys begin with "ashlar-" or "s3:".
+	// MaxOwnMetadata bounds the sum of Ashlar's own metadata keys and their values. These keys begin with "ashlar-" or "s3:".
 	MaxOwnMetadata = 4 << 10
-	// MaxLabels bounds the labels of an object, in which the S3 gateway keeps the tags and
-	// the access control list of an upload. They need feature level 2.
+	// MaxLabels bounds the labels of an object, which hold the tags and the ACL of an upload from before its bucket was
+	// adopted.
 	MaxLabels = 24 << 10
 	// MaxObjectTags and MaxBucketTags bound the number of tags, MaxTagKey and MaxTagValue the
 	// characters of one. These limits are those of S3, and so is MaxACLEntries.

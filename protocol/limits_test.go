@@ -35,7 +35,7 @@ func TestLimitsRelate(t *testing.T) {
 		{"a touch batch fits in a request", MaxTouchBatch*HashSize < MaxMetaRequest},
 		{"a list page of the longest names fits in an answer", MaxListPage*(objects+128) < MaxMetaAnswerLevel2},
 		{"a page of a search fits in an answer", MaxFindBytes+objects+4*MaxObjectTags*(MaxTagKey+MaxTagValue)+16*MaxListPage < MaxMetaAnswerLevel2},
-		{"the SDK of the first release accepts every answer", MaxMetaAnswerLevel2 <= MaxStoredSize+MaxMetaAnswer},
+		{"the SDK accepts every answer", MaxMetaAnswerLevel2 <= MaxStoredSize+MaxMetaAnswer},
 		{"an inventory page fits in an answer", MaxInventoryPage*128 < MaxMetaAnswer},
 		{"a page of blocks with all copies fits in an answer", hashes+sizes+MaxBlocksPerPage*MaxRedundancy*16 < MaxMetaAnswer},
 		{"a batch of lookups with full pages fits in an answer", MaxBatchRequests*(hashes+sizes+MaxBlocksPerPage*MaxRedundancy*16+objects+MaxLabels) < MaxMetaAnswerLevel2},

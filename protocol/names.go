@@ -29,8 +29,7 @@ func CheckBucket(bucket string) error {
 }
 
 // CheckName accepts an object name of 1 to MaxNameLength bytes of valid UTF-8 without
-// NUL. Otherwise it returns InvalidArgument. A name may have other control characters, from
-// feature level 3 on, so print it with [Quote].
+// NUL. Otherwise it returns InvalidArgument. A name may have other control characters, so print it with [Quote].
 func CheckName(name string) error {
 	switch {
 	case name == "":

@@ -309,23 +309,3 @@ func TestARNs(t *testing.T) {
 		}
 	}
 }
-
-func TestWhichPoliciesNeedLevel4(t *testing.T) {
-	for text, want := range map[string]bool{
-		toPrincipal(allowAll, "IAM:ACME:user/ann"):                             false,
-		toPrincipal(allowAll, "IAM:acme:role/ci"):                              true,
-		when(toPrincipal(allowAll, "*"), "StringEquals", "jwt:sub", "x"):       true,
-		`'Effect':'Allow','Action':'*','Resource':'*'`:                         false,
-		`'Effect':'Allow','Action':'sts:AssumeRole','Resource':'IAM:a:role/b'`: false,
-		`'Effect':'Allow','Action':'*','Resource':'IAM:a:role/b'`:              true,
-		`'Effect':'Allow','Action':'*','Resource':'S3:${jwt:sub}'`:             true,
-	} {
-		policy, err := ParseKeyPolicy(document(text))
-		if err != nil {
-			policy = must(ParseBucketPolicy(document(text), "docs"))
-		}
-		if policy.NamesIdentities() != want {
-			t.Errorf("%s: want %t", text, want)
-		}
-	}
-}

@@ -363,8 +363,7 @@ func (e *evaluation) decideByOwnRights() (d Decision, reaches bool) {
 	}
 	isOfGateways := e.q.Bucket == protocol.GatewayBucket
 	if isOfGateways && policy != nil {
-		// A wildcard grant covers the gateways' internal bucket only for the kind of key that a gateway of an older
-		// release may use.
+		// A key with a policy reaches the gateways' internal bucket only through a grant that names it.
 		holds, policy = ifNamed, nil
 	}
 	d, reaches = e.decideByRights([]Rights{{Grants: e.p.Grants, Policies: []NamedPolicy{{Policy: policy}}}}, holds, 0)

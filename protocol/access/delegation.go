@@ -19,7 +19,7 @@ type Delegation struct {
 	// Serves is the S3 request: its Action, Bucket, Name and VersionID. It is zero if it has no single action.
 	Serves Request
 	Facts  Facts
-	// IsVisitor marks an anonymous client of a bucket's website. It needs feature level 4.
+	// IsVisitor marks an anonymous client of a bucket's website.
 	IsVisitor bool
 }
 

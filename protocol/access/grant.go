@@ -39,17 +39,16 @@ const (
 	// Secrets lets a replication site read the secrets of access keys, so that it can replicate the keys too.
 	Secrets
 	// Identity is for the users, groups, roles and named policies of the key's owner, and for the keys of its users. It
-	// is a grant of its own, and needs feature level 4.
+	// is a grant of its own.
 	Identity
 
-	// OfSite has the permissions for replication to another site. They need feature level 4.
+	// OfSite has the permissions for replication to another site.
 	OfSite = Replicate | Secrets
 	// OfCluster has the cluster-wide permissions. Each forms a grant by itself, with no other permission and no bucket.
 	OfCluster = Admin | Gateway | OfSite
 	// All has the four basic permissions on objects.
 	All = Read | Write | Delete | List
-	// Special has the permissions that "all" does not include, so a grant must name them explicitly. They need feature
-	// level 3, as Gateway does.
+	// Special has the permissions that "all" does not include, so a grant must name them explicitly.
 	Special = Purge | Retain | Bypass | Configure | History
 )
 

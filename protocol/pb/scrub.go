@@ -17,7 +17,7 @@ func (s *Scrub) Add(o *Scrub) {
 	}
 	s.OldestUnixMs, s.Permille = min(s.OldestUnixMs, o.OldestUnixMs), min(s.Permille, o.Permille)
 	if first || o.dueUnixMs() < s.dueUnixMs() {
-		s.UnverifiedUnixMs, s.WithinSeconds = o.unverifiedSince(), o.WithinSeconds
+		s.UnverifiedUnixMs, s.WithinSeconds = o.UnverifiedUnixMs, o.WithinSeconds
 	}
 	s.Paused = s.Paused || o.Paused
 	s.Files += o.Files
@@ -27,16 +27,11 @@ func (s *Scrub) Add(o *Scrub) {
 	s.Problem = cmp.Or(s.Problem, o.Problem)
 }
 
-// unverifiedSince returns UnverifiedUnixMs. For older nodes, which do not send that field, it returns OldestUnixMs,
-// which is 0 during their first scrub.
-func (s *Scrub) unverifiedSince() int64 { return cmp.Or(s.UnverifiedUnixMs, s.OldestUnixMs) }
-
 // dueUnixMs is the deadline for verifying everything again. If it is not known, any known
 // deadline is earlier.
 func (s *Scrub) dueUnixMs() int64 {
-	since := s.unverifiedSince()
-	if since == 0 {
+	if s.UnverifiedUnixMs == 0 {
 		return math.MaxInt64
 	}
-	return since + int64(s.WithinSeconds)*1000
+	return s.UnverifiedUnixMs + int64(s.WithinSeconds)*1000
 }

@@ -311,7 +311,7 @@ func (x *AttributeChange) GetAcl() *ACL {
 }
 
 // AttributesRequest changes the attributes of an object in a created bucket. The object keeps
-// its version and its date. It needs feature level 3.
+// its version and its date.
 type AttributesRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Call   *Call                  `protobuf:"bytes,1,opt,name=call,proto3" json:"call,omitempty"`

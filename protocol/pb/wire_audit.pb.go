@@ -359,13 +359,13 @@ type AuditRow struct {
 	Actor *Actor `protobuf:"bytes,56,opt,name=actor,proto3" json:"actor,omitempty"`
 	// The identity that the row is about, or the user of its key. changed has the parts that were changed.
 	Identity *IdentityRef `protobuf:"bytes,57,opt,name=identity,proto3" json:"identity,omitempty"`
-	// From feature level 8 on: the names that two keys had at the time, the sender's (actor.key, or else for_key, or else
+	// The names that two keys had at the time, the sender's (actor.key, or else for_key, or else
 	// by_key) and key. Older rows get the present names when they are read.
 	ByKeyName string `protobuf:"bytes,1120,opt,name=by_key_name,json=byKeyName,proto3" json:"by_key_name,omitempty"`
 	KeyName   string `protobuf:"bytes,1121,opt,name=key_name,json=keyName,proto3" json:"key_name,omitempty"`
-	// From feature level 8 on: the IP address of the client for which a gateway or a console has sent the request.
+	// The IP address of the client for which a gateway or a console has sent the request.
 	ClientFrom []byte `protobuf:"bytes,1122,opt,name=client_from,json=clientFrom,proto3" json:"client_from,omitempty"`
-	// From feature level 8 on: the gateway's client had no key, or one that only the gateway knows.
+	// The gateway's client had no key, or one that only the gateway knows.
 	ForAnonymous bool   `protobuf:"varint,1124,opt,name=for_anonymous,json=forAnonymous,proto3" json:"for_anonymous,omitempty"`
 	ForLocalKey  string `protobuf:"bytes,1125,opt,name=for_local_key,json=forLocalKey,proto3" json:"for_local_key,omitempty"`
 	// Only in the summary of a burst (AuditRequest.summaries).
@@ -896,7 +896,6 @@ type AuditRequest struct {
 	Kinds         []AuditKind `protobuf:"varint,6,rep,packed,name=kinds,proto3,enum=ashlar.v1.AuditKind" json:"kinds,omitempty"`
 	Limit         uint32      `protobuf:"varint,7,opt,name=limit,proto3" json:"limit,omitempty"`
 	Level         Level       `protobuf:"varint,8,opt,name=level,proto3,enum=ashlar.v1.Level" json:"level,omitempty"`
-	// Releases before 0.8 ignore the rest (AuditAnswer.filtered).
 	// Rows about the objects with this prefix. It needs bucket.
 	Prefix string `protobuf:"bytes,1120,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	// Rows by or about the key with this id or name, this identity, this certificate or this IP address.
@@ -1041,7 +1040,7 @@ type AuditAnswer struct {
 	// The version of the oldest row that is still kept.
 	Oldest  *Version `protobuf:"bytes,5,opt,name=oldest,proto3" json:"oldest,omitempty"`
 	Version *Version `protobuf:"bytes,6,opt,name=version,proto3" json:"version,omitempty"`
-	// The metaserver has applied prefix, who and the times.
+	// Always set. Without it, release 0.9 applies prefix, who and the times itself.
 	Filtered bool `protobuf:"varint,1120,opt,name=filtered,proto3" json:"filtered,omitempty"`
 	// The time of the oldest row.
 	OldestUnixMs int64 `protobuf:"varint,1121,opt,name=oldest_unix_ms,json=oldestUnixMs,proto3" json:"oldest_unix_ms,omitempty"`

@@ -708,7 +708,7 @@ type DamagedAnswer struct {
 	Next        []byte          `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
 	RowsScanned uint64          `protobuf:"varint,3,opt,name=rows_scanned,json=rowsScanned,proto3" json:"rows_scanned,omitempty"`
 	Blocks      []*DamagedBlock `protobuf:"bytes,250,rep,name=blocks,proto3" json:"blocks,omitempty"`
-	// The server knows the fields blocks, unreachable and without of the request. Older ones ignore them.
+	// Always set. Release 0.9 refuses a response without it.
 	KnowsOptions  bool `protobuf:"varint,251,opt,name=knows_options,json=knowsOptions,proto3" json:"knows_options,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1354,7 +1354,7 @@ type PieceInfo struct {
 	// Absent while the piece is missing.
 	Copy *BlockCopy `protobuf:"bytes,4,opt,name=copy,proto3" json:"copy,omitempty"`
 	Use  PieceUse   `protobuf:"varint,5,opt,name=use,proto3,enum=ashlar.v1.PieceUse" json:"use,omitempty"`
-	// Replaces form for a raw frame in parity format 2. Releases up to 0.4 would report that form as a mismatch.
+	// Replaces form for a raw frame in parity format 2.
 	RawForm       []byte `protobuf:"bytes,720,opt,name=raw_form,json=rawForm,proto3" json:"raw_form,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

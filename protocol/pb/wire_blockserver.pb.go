@@ -556,8 +556,7 @@ func (x *TouchAnswer) GetFailedKinds() []uint32 {
 	return nil
 }
 
-// InventoryRequest asks for a part of a node's inventory. cf7ade5e and earlier releases know only the
-// GET request, which is HEADERS.
+// InventoryRequest asks for a part of a node's inventory. A GET request is HEADERS.
 type InventoryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  InventoryRequest_Kind  `protobuf:"varint,1,opt,name=kind,proto3,enum=ashlar.v1.InventoryRequest_Kind" json:"kind,omitempty"`
@@ -824,9 +823,9 @@ type DiskStatus struct {
 	Operations   uint64            `protobuf:"varint,770,opt,name=operations,proto3" json:"operations,omitempty"`
 	OperationsUs uint64            `protobuf:"varint,771,opt,name=operations_us,json=operationsUs,proto3" json:"operations_us,omitempty"`
 	Encryption   *FolderEncryption `protobuf:"bytes,310,opt,name=encryption,proto3" json:"encryption,omitempty"`
-	// Absent if the disk has failed, and from earlier releases.
+	// Absent if the disk has failed.
 	Room *DiskRoom `protobuf:"bytes,460,opt,name=room,proto3" json:"room,omitempty"`
-	// The disk takes no copies or shards that can wait (Order.can_wait). Earlier releases set only full.
+	// The disk takes no copies or shards that can wait (Order.can_wait).
 	NearlyFull    bool `protobuf:"varint,1150,opt,name=nearly_full,json=nearlyFull,proto3" json:"nearly_full,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1205,11 +1204,11 @@ type BlockserverStatus struct {
 	Disks       []*DiskStatus          `protobuf:"bytes,6,rep,name=disks,proto3" json:"disks,omitempty"`
 	HighestSeen *Version               `protobuf:"bytes,7,opt,name=highest_seen,json=highestSeen,proto3" json:"highest_seen,omitempty"`
 	FreeSlots   uint32                 `protobuf:"varint,8,opt,name=free_slots,json=freeSlots,proto3" json:"free_slots,omitempty"`
-	// Its limit for blocks in flight. Releases before 0.6 send 0.
+	// Its limit for blocks in flight.
 	MemoryBytes uint64 `protobuf:"varint,762,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
 	// Its claims have seals.
 	SealsClaims bool `protobuf:"varint,9,opt,name=seals_claims,json=sealsClaims,proto3" json:"seals_claims,omitempty"`
-	// It has TLS, and accepts clients without it too. Releases before 0.7 do not tell.
+	// It has TLS, and accepts clients without it too.
 	AcceptsPlain bool `protobuf:"varint,1000,opt,name=accepts_plain,json=acceptsPlain,proto3" json:"accepts_plain,omitempty"`
 	// As in RegisterRequest.
 	FirstLock *Version `protobuf:"bytes,50,opt,name=first_lock,json=firstLock,proto3" json:"first_lock,omitempty"`
@@ -1217,9 +1216,9 @@ type BlockserverStatus struct {
 	MakesPieces bool `protobuf:"varint,100,opt,name=makes_pieces,json=makesPieces,proto3" json:"makes_pieces,omitempty"`
 	// The highest parity format that the node supports; 0 means 1.
 	ParityFormat uint32 `protobuf:"varint,720,opt,name=parity_format,json=parityFormat,proto3" json:"parity_format,omitempty"`
-	// The commit or version of its program. cf7ade5e and earlier releases leave it empty.
+	// The commit or version of its program.
 	Release string `protobuf:"bytes,615,opt,name=release,proto3" json:"release,omitempty"`
-	// The highest feature level that its program supports. Releases before 0.6 send 0.
+	// The highest feature level that its program supports. A node below the floor counts as down.
 	SupportedLevel uint32 `protobuf:"varint,900,opt,name=supported_level,json=supportedLevel,proto3" json:"supported_level,omitempty"`
 	// As in its latest RegisterRequest. They tell a node from a second process on a copy of its disks.
 	Identity []byte `protobuf:"bytes,590,opt,name=identity,proto3" json:"identity,omitempty"`
@@ -1228,9 +1227,9 @@ type BlockserverStatus struct {
 	// has responded at this client address.
 	HearsLeader   bool   `protobuf:"varint,592,opt,name=hears_leader,json=hearsLeader,proto3" json:"hears_leader,omitempty"`
 	LeaderAddress string `protobuf:"bytes,593,opt,name=leader_address,json=leaderAddress,proto3" json:"leader_address,omitempty"`
-	// Its slow or broken links to blockservers and metaservers, by address. Releases before 0.8 do not tell.
+	// Its slow or broken links to blockservers and metaservers, by address.
 	BadLinks []*Link `protobuf:"bytes,1110,rep,name=bad_links,json=badLinks,proto3" json:"bad_links,omitempty"`
-	// It has announced that it is about to stop, so no other server may rely on it. Releases before 0.9 do not tell.
+	// It has announced that it is about to stop, so no other server may rely on it.
 	IsStopping    bool `protobuf:"varint,1260,opt,name=is_stopping,json=isStopping,proto3" json:"is_stopping,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

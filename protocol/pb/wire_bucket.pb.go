@@ -80,7 +80,6 @@ func (Versioning) EnumDescriptor() ([]byte, []int) {
 type BucketState int32
 
 const (
-	// The metaserver is of a release that does not tell.
 	BucketState_BUCKET_STATE_UNKNOWN BucketState = 0
 	BucketState_BUCKET_STATE_ABSENT  BucketState = 1
 	// It exists only while it has objects.
@@ -159,11 +158,11 @@ const (
 	SettingKind_SETTING_KIND_LIFECYCLE SettingKind = 7
 	// The protobuf form of Notifications.
 	SettingKind_SETTING_KIND_NOTIFICATIONS SettingKind = 8
-	// The protobuf form of Standby. Only operators store it, and it needs feature level 4.
+	// The protobuf form of Standby. Only operators store it.
 	SettingKind_SETTING_KIND_STANDBY SettingKind = 20
-	// The protobuf form of BucketEncryption. It needs feature level 4.
+	// The protobuf form of BucketEncryption.
 	SettingKind_SETTING_KIND_ENCRYPTION SettingKind = 21
-	// S3's website configuration in JSON. It needs feature level 4.
+	// S3's website configuration in JSON.
 	SettingKind_SETTING_KIND_WEBSITE SettingKind = 24
 )
 
@@ -908,13 +907,11 @@ type BucketChange struct {
 	Shows *SnapshotRef `protobuf:"bytes,85,opt,name=shows,proto3" json:"shows,omitempty"`
 	// An empty one ends the schedule.
 	SnapshotSchedule *SnapshotSchedule `protobuf:"bytes,86,opt,name=snapshot_schedule,json=snapshotSchedule,proto3" json:"snapshot_schedule,omitempty"`
-	// It needs feature level 4.
-	WebsiteSwitch *WebsiteSwitch `protobuf:"bytes,480,opt,name=website_switch,json=websiteSwitch,proto3" json:"website_switch,omitempty"`
+	WebsiteSwitch    *WebsiteSwitch    `protobuf:"bytes,480,opt,name=website_switch,json=websiteSwitch,proto3" json:"website_switch,omitempty"`
 	// 128 KiB to 8 MiB, or 0 for the default.
 	BlockSize *uint32 `protobuf:"varint,140,opt,name=block_size,json=blockSize,proto3,oneof" json:"block_size,omitempty"`
-	// As in BucketInfo. It needs feature level 4.
-	CutByContent *bool `protobuf:"varint,450,opt,name=cut_by_content,json=cutByContent,proto3,oneof" json:"cut_by_content,omitempty"`
-	// It needs feature level 5.
+	// As in BucketInfo.
+	CutByContent  *bool        `protobuf:"varint,450,opt,name=cut_by_content,json=cutByContent,proto3,oneof" json:"cut_by_content,omitempty"`
 	Compression   *Compression `protobuf:"varint,731,opt,name=compression,proto3,enum=ashlar.v1.Compression,oneof" json:"compression,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1048,8 +1045,7 @@ func (x *BucketChange) GetCompression() Compression {
 	return Compression_COMPRESSION_FAST
 }
 
-// BucketCreateRequest makes a bucket that exists even without objects. It needs feature level
-// 3, as do the requests to update, delete and adopt a bucket.
+// BucketCreateRequest makes a bucket that exists even without objects.
 type BucketCreateRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Call          *Call                  `protobuf:"bytes,1,opt,name=call,proto3" json:"call,omitempty"`
@@ -1110,8 +1106,7 @@ func (x *BucketCreateRequest) GetChange() *BucketChange {
 	return nil
 }
 
-// BucketForkRequest creates to_bucket, and starts a job that gives it the objects of bucket. It needs feature
-// level 4. Its response is CopyPrefixAnswer.
+// BucketForkRequest creates to_bucket, and starts a job that gives it the objects of bucket. Its response is CopyPrefixAnswer.
 type BucketForkRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Call   *Call                  `protobuf:"bytes,1,opt,name=call,proto3" json:"call,omitempty"`
@@ -1125,7 +1120,7 @@ type BucketForkRequest struct {
 	AcceptWiderAccess bool `protobuf:"varint,680,opt,name=accept_wider_access,json=acceptWiderAccess,proto3" json:"accept_wider_access,omitempty"`
 	// Leave out the Deny statements of the source's policy, and its public access block.
 	NoPolicy bool `protobuf:"varint,681,opt,name=no_policy,json=noPolicy,proto3" json:"no_policy,omitempty"`
-	// Set by the cluster, from feature level 5 on: the settings that the fork begins with.
+	// Set by the cluster: the settings that the fork begins with.
 	Settings      []*BucketSetting `protobuf:"bytes,682,rep,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1655,7 +1650,7 @@ type BucketListAnswer struct {
 	// Not empty: more follows.
 	Next    string   `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
 	Version *Version `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
-	// The cluster has buckets that the key may not list, under any prefix. Older metaservers leave it out.
+	// The cluster has buckets that the key may not list, under any prefix.
 	HasHidden     *bool `protobuf:"varint,200,opt,name=has_hidden,json=hasHidden,proto3,oneof" json:"has_hidden,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1727,7 +1722,7 @@ type BucketSetRequest struct {
 	Redundancy  *uint32 `protobuf:"varint,4,opt,name=redundancy,proto3,oneof" json:"redundancy,omitempty"`
 	// Change the settings only if they have this version; absent: always.
 	IfVersion *Version `protobuf:"bytes,3,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
-	// From feature level 4 on, a request with a call runs once, and a retry gets its first result.
+	// A request with a call runs once, and a retry gets its first result.
 	// Lower levels ignore it.
 	Call *Call `protobuf:"bytes,5,opt,name=call,proto3" json:"call,omitempty"`
 	// A protocol.Code; 0 ends it. A code ends the bucket's own replication factor, and a replication factor its code.
@@ -1736,7 +1731,7 @@ type BucketSetRequest struct {
 	AcceptZoneLoss bool `protobuf:"varint,101,opt,name=accept_zone_loss,json=acceptZoneLoss,proto3" json:"accept_zone_loss,omitempty"`
 	// In place of code: the cheapest one that survives as much as the bucket's copies.
 	AutoCode bool `protobuf:"varint,102,opt,name=auto_code,json=autoCode,proto3" json:"auto_code,omitempty"`
-	// As in BucketInfo. It needs a code and feature level 4, and ends with the code. With it, auto_code prefers 2, 4 or 8 data blocks.
+	// As in BucketInfo. It needs a code, and ends with the code. With it, auto_code prefers 2, 4 or 8 data blocks.
 	CodeWrites    *bool `protobuf:"varint,340,opt,name=code_writes,json=codeWrites,proto3,oneof" json:"code_writes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

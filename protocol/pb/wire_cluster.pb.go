@@ -1032,10 +1032,10 @@ type ClusterStatus struct {
 	LastBackupUnixMs  int64    `protobuf:"varint,46,opt,name=last_backup_unix_ms,json=lastBackupUnixMs,proto3" json:"last_backup_unix_ms,omitempty"`
 	LastBackupVersion *Version `protobuf:"bytes,47,opt,name=last_backup_version,json=lastBackupVersion,proto3" json:"last_backup_version,omitempty"`
 	// What the blocks of the backups add to live_plain_bytes and live_stored_bytes, as of the last backup. The counters of
-	// objects leave the backups out. Releases before 0.7 send 0, and count them.
+	// objects leave the backups out.
 	BackupPlainBytes  uint64 `protobuf:"varint,1087,opt,name=backup_plain_bytes,json=backupPlainBytes,proto3" json:"backup_plain_bytes,omitempty"`
 	BackupStoredBytes uint64 `protobuf:"varint,1088,opt,name=backup_stored_bytes,json=backupStoredBytes,proto3" json:"backup_stored_bytes,omitempty"`
-	// How much time the log has counted, whatever clocks say; 0 below feature level 2.
+	// How much time the log has counted, whatever clocks say.
 	ElapsedMs uint64 `protobuf:"varint,48,opt,name=elapsed_ms,json=elapsedMs,proto3" json:"elapsed_ms,omitempty"`
 	// Set while the CA of the certificates is being replaced.
 	AuthorityChange *AuthorityChange `protobuf:"bytes,49,opt,name=authority_change,json=authorityChange,proto3" json:"authority_change,omitempty"`
@@ -1621,11 +1621,11 @@ type ClusterSetRequest struct {
 	Quorum         uint32                 `protobuf:"varint,2,opt,name=quorum,proto3" json:"quorum,omitempty"`
 	AutoRedundancy bool                   `protobuf:"varint,3,opt,name=auto_redundancy,json=autoRedundancy,proto3" json:"auto_redundancy,omitempty"`
 	AutoQuorum     bool                   `protobuf:"varint,4,opt,name=auto_quorum,json=autoQuorum,proto3" json:"auto_quorum,omitempty"`
-	// Refused while a member has a plain folder. It needs feature level 4, and cannot be undone.
+	// Refused while a member has a plain folder. It cannot be undone.
 	RequireEncryption bool `protobuf:"varint,310,opt,name=require_encryption,json=requireEncryption,proto3" json:"require_encryption,omitempty"`
-	// Absent: it stays. An empty one gives new buckets copies again. It needs feature level 4.
+	// Absent: it stays. An empty one gives new buckets copies again.
 	NewBuckets *NewBuckets `protobuf:"bytes,340,opt,name=new_buckets,json=newBuckets,proto3" json:"new_buckets,omitempty"`
-	// As in ClusterStatus; 0 leaves it unchanged. It needs feature level 5.
+	// As in ClusterStatus; 0 leaves it unchanged.
 	DefaultBlockSize uint32 `protobuf:"varint,730,opt,name=default_block_size,json=defaultBlockSize,proto3" json:"default_block_size,omitempty"`
 	// HELD holds the upgrade, PENDING ends the hold, and FINALIZING finalizes it. UNKNOWN leaves it unchanged.
 	Upgrade       Upgrade_State `protobuf:"varint,900,opt,name=upgrade,proto3,enum=ashlar.v1.Upgrade_State" json:"upgrade,omitempty"`
@@ -1965,6 +1965,8 @@ type MemberListAnswer struct {
 	SupportedLevel uint32 `protobuf:"varint,900,opt,name=supported_level,json=supportedLevel,proto3" json:"supported_level,omitempty"`
 	// The latest repairs of the responding metaserver's files, the oldest first. Only operators and servers get them.
 	Repairs []*MetadataRepair `protobuf:"bytes,950,rep,name=repairs,proto3" json:"repairs,omitempty"`
+	// Those of the responding metaserver. Release 0.9 asks for them while the row of a member has none.
+	AccessFlags *AccessFlags `protobuf:"bytes,1000,opt,name=access_flags,json=accessFlags,proto3" json:"access_flags,omitempty"`
 	// As in BlockserverStatus, for the responding metaserver.
 	IsStopping    bool `protobuf:"varint,1260,opt,name=is_stopping,json=isStopping,proto3" json:"is_stopping,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2039,6 +2041,13 @@ func (x *MemberListAnswer) GetSupportedLevel() uint32 {
 func (x *MemberListAnswer) GetRepairs() []*MetadataRepair {
 	if x != nil {
 		return x.Repairs
+	}
+	return nil
+}
+
+func (x *MemberListAnswer) GetAccessFlags() *AccessFlags {
+	if x != nil {
+		return x.AccessFlags
 	}
 	return nil
 }
@@ -2556,9 +2565,8 @@ type FindingsAnswer struct {
 	// Only the leader knows.
 	FreeSpace *FreeSpace `protobuf:"bytes,460,opt,name=free_space,json=freeSpace,proto3" json:"free_space,omitempty"`
 	// That of the responding metaserver, as in BlockserverStatus.
-	Release string        `protobuf:"bytes,615,opt,name=release,proto3" json:"release,omitempty"`
-	Exports []*LastExport `protobuf:"bytes,750,rep,name=exports,proto3" json:"exports,omitempty"`
-	// Releases before 0.8 never set it.
+	Release       string          `protobuf:"bytes,615,opt,name=release,proto3" json:"release,omitempty"`
+	Exports       []*LastExport   `protobuf:"bytes,750,rep,name=exports,proto3" json:"exports,omitempty"`
 	History       *FindingHistory `protobuf:"bytes,1120,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3696,7 +3704,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x11MemberListRequest\x12&\n" +
 	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x12\x1e\n" +
 	"\n" +
-	"with_disks\x18\xea\b \x01(\bR\twithDisks\"\xa1\x02\n" +
+	"with_disks\x18\xea\b \x01(\bR\twithDisks\"\xd5\x02\n" +
 	"\x10MemberListAnswer\x12/\n" +
 	"\amembers\x18\x01 \x03(\v2\x15.ashlar.v1.MetaMemberR\amembers\x12\x1f\n" +
 	"\vanswered_by\x18\x02 \x01(\tR\n" +
@@ -3705,9 +3713,10 @@ const file_wire_cluster_proto_rawDesc = "" +
 	" \x01(\x04R\x06device\x12\x19\n" +
 	"\arelease\x18\xe7\x04 \x01(\tR\arelease\x12(\n" +
 	"\x0fsupported_level\x18\x84\a \x01(\rR\x0esupportedLevel\x124\n" +
-	"\arepairs\x18\xb6\a \x03(\v2\x19.ashlar.v1.MetadataRepairR\arepairs\x12 \n" +
+	"\arepairs\x18\xb6\a \x03(\v2\x19.ashlar.v1.MetadataRepairR\arepairs\x12:\n" +
+	"\faccess_flags\x18\xe8\a \x01(\v2\x16.ashlar.v1.AccessFlagsR\vaccessFlags\x12 \n" +
 	"\vis_stopping\x18\xec\t \x01(\bR\n" +
-	"isStoppingJ\x06\b\xe8\a\x10\xe9\a\"v\n" +
+	"isStopping\"v\n" +
 	"\x0eMetadataRepair\x12\x17\n" +
 	"\aunix_ms\x18\x01 \x01(\x03R\x06unixMs\x12\x16\n" +
 	"\x06folder\x18\x02 \x01(\tR\x06folder\x12\x16\n" +
@@ -3933,31 +3942,32 @@ var file_wire_cluster_proto_depIdxs = []int32{
 	35, // 29: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
 	6,  // 30: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
 	17, // 31: ashlar.v1.MemberListAnswer.repairs:type_name -> ashlar.v1.MetadataRepair
-	35, // 32: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	24, // 33: ashlar.v1.FindingHistory.findings:type_name -> ashlar.v1.PastFinding
-	3,  // 34: ashlar.v1.PastFinding.severity:type_name -> ashlar.v1.Finding.Severity
-	33, // 35: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	39, // 36: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	31, // 37: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
-	31, // 38: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
-	28, // 39: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
-	26, // 40: ashlar.v1.FindingsAnswer.exports:type_name -> ashlar.v1.LastExport
-	23, // 41: ashlar.v1.FindingsAnswer.history:type_name -> ashlar.v1.FindingHistory
-	27, // 42: ashlar.v1.LastExport.shrunk:type_name -> ashlar.v1.ShrunkBucket
-	30, // 43: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
-	29, // 44: ashlar.v1.FreeSpace.shortfalls:type_name -> ashlar.v1.Shortfall
-	32, // 45: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
-	32, // 46: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
-	32, // 47: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
-	32, // 48: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
-	2,  // 49: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
-	3,  // 50: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	34, // 51: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
-	52, // [52:52] is the sub-list for method output_type
-	52, // [52:52] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	10, // 32: ashlar.v1.MemberListAnswer.access_flags:type_name -> ashlar.v1.AccessFlags
+	35, // 33: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	24, // 34: ashlar.v1.FindingHistory.findings:type_name -> ashlar.v1.PastFinding
+	3,  // 35: ashlar.v1.PastFinding.severity:type_name -> ashlar.v1.Finding.Severity
+	33, // 36: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	39, // 37: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	31, // 38: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
+	31, // 39: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
+	28, // 40: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
+	26, // 41: ashlar.v1.FindingsAnswer.exports:type_name -> ashlar.v1.LastExport
+	23, // 42: ashlar.v1.FindingsAnswer.history:type_name -> ashlar.v1.FindingHistory
+	27, // 43: ashlar.v1.LastExport.shrunk:type_name -> ashlar.v1.ShrunkBucket
+	30, // 44: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
+	29, // 45: ashlar.v1.FreeSpace.shortfalls:type_name -> ashlar.v1.Shortfall
+	32, // 46: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
+	32, // 47: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
+	32, // 48: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
+	32, // 49: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
+	2,  // 50: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
+	3,  // 51: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	34, // 52: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
+	53, // [53:53] is the sub-list for method output_type
+	53, // [53:53] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_wire_cluster_proto_init() }

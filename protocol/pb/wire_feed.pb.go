@@ -226,9 +226,9 @@ type FeedEvent struct {
 	// Who has made the change: the id of a key, and an IP address of 4 or 16 bytes. Only operators see them.
 	Key  string `protobuf:"bytes,17,opt,name=key,proto3" json:"key,omitempty"`
 	From []byte `protobuf:"bytes,18,opt,name=from,proto3" json:"from,omitempty"`
-	// From feature level 4 on. put: it is a copy or a move.
+	// put: it is a copy or a move.
 	Copied bool `protobuf:"varint,290,opt,name=copied,proto3" json:"copied,omitempty"`
-	// From feature level 4 on, while the bucket has notification rules: the metadata that S3 clients see. It is
+	// While the bucket has notification rules: the metadata that S3 clients see. It is
 	// for webhooks, and no response has it.
 	UserMetadata  []*Meta `protobuf:"bytes,291,rep,name=user_metadata,json=userMetadata,proto3" json:"user_metadata,omitempty"`
 	unknownFields protoimpl.UnknownFields

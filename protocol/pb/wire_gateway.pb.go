@@ -214,7 +214,7 @@ func (x *GatewaysRequest) GetMetrics() []byte {
 
 type GatewaysAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Those that have reported lately. Gateways of earlier releases never do.
+	// Those that have reported lately.
 	Gateways []*Gateway `protobuf:"bytes,1,rep,name=gateways,proto3" json:"gateways,omitempty"`
 	// To a separate gateway: the cluster has no record of it, so it is to write one.
 	WantsRecord bool `protobuf:"varint,1110,opt,name=wants_record,json=wantsRecord,proto3" json:"wants_record,omitempty"`

@@ -77,7 +77,7 @@ func (ImportRequest_Step) EnumDescriptor() ([]byte, []int) {
 	return file_wire_import_proto_rawDescGZIP(), []int{2, 0}
 }
 
-// Import names an object version of another store. It needs feature level 3 and a created bucket.
+// Import names an object version of another store. It needs a created bucket.
 type Import struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Its id there. Empty or "null": the null version.
@@ -92,7 +92,6 @@ type Import struct {
 	Overwrite bool `protobuf:"varint,4,opt,name=overwrite,proto3" json:"overwrite,omitempty"`
 	// It moves if the request succeeds, and only then.
 	Cursor *CursorMove `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// The rest is ignored below feature level 9.
 	// With the step CURSOR: a time that the source has reached, by the clock that has dated its versions.
 	SourceUnixMs int64 `protobuf:"varint,1190,opt,name=source_unix_ms,json=sourceUnixMs,proto3" json:"source_unix_ms,omitempty"`
 	// For a new version or marker: lifecycle rules count the age that it had at the bucket's last source_unix_ms.
@@ -260,7 +259,7 @@ type ImportRequest struct {
 	// For ATTRIBUTES, one or both.
 	Attributes *AttributeChange `protobuf:"bytes,6,opt,name=attributes,proto3" json:"attributes,omitempty"`
 	Lock       *LockChange      `protobuf:"bytes,7,opt,name=lock,proto3" json:"lock,omitempty"`
-	// With attributes, from feature level 4 on: the new owner; empty: that of the bucket.
+	// With attributes: the new owner; empty: that of the bucket.
 	Owner         *string `protobuf:"bytes,200,opt,name=owner,proto3,oneof" json:"owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -96,9 +96,9 @@ func (KeyTicketAnswer_Outcome) EnumDescriptor() ([]byte, []int) {
 // Grant allows verbs on the objects of a bucket that begin with a prefix.
 type Grant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 1 read, 2 write, 4 delete, 8 list, 16 admin; added up. From feature level 3 on also
-	// 32 purge, 64 retain, 128 bypass, 256 configure, 512 history, 1024 gateway. From feature level 4 on also
-	// 2048 replicate, 4096 secrets, 8192 identity.
+	// 1 read, 2 write, 4 delete, 8 list, 16 admin,
+	// 32 purge, 64 retain, 128 bypass, 256 configure, 512 history, 1024 gateway,
+	// 2048 replicate, 4096 secrets, 8192 identity; added up.
 	Verbs uint32 `protobuf:"varint,1,opt,name=verbs,proto3" json:"verbs,omitempty"`
 	// Empty: all buckets.
 	Bucket        string `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
@@ -179,7 +179,7 @@ type KeyInfo struct {
 	Owner string `protobuf:"bytes,40,opt,name=owner,proto3" json:"owner,omitempty"`
 	// The key policy in JSON, or empty.
 	Policy string `protobuf:"bytes,41,opt,name=policy,proto3" json:"policy,omitempty"`
-	// From feature level 4 on: the name and the id of its user, if any. Its grants and its policy then only limit
+	// The name and the id of its user, if any. Its grants and its policy then only limit
 	// the user's rights. Without both, it has all of those.
 	User   string `protobuf:"bytes,42,opt,name=user,proto3" json:"user,omitempty"`
 	UserId string `protobuf:"bytes,43,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
@@ -352,10 +352,10 @@ type KeyCreateRequest struct {
 	// Without them, the metaserver draws them.
 	Id     string `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`
 	Secret string `protobuf:"bytes,5,opt,name=secret,proto3" json:"secret,omitempty"`
-	// As in KeyInfo; they need feature level 3. With one of them, the key needs no grant.
+	// As in KeyInfo. With one of them, the key needs no grant.
 	Owner  string `protobuf:"bytes,40,opt,name=owner,proto3" json:"owner,omitempty"`
 	Policy string `protobuf:"bytes,41,opt,name=policy,proto3" json:"policy,omitempty"`
-	// The name of a user of this owner. It needs feature level 4. The key then needs no grant.
+	// The name of a user of this owner. The key then needs no grant.
 	User          string `protobuf:"bytes,42,opt,name=user,proto3" json:"user,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -509,7 +509,7 @@ func (x *KeyCreateAnswer) GetVersion() *Version {
 }
 
 // KeyImportRequest adds a key whose id and secret a program already has. It changes nothing
-// if the key exists as described. Feature level 3.
+// if the key exists as described.
 type KeyImportRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -832,8 +832,7 @@ type KeyListAnswer struct {
 	Keys    []*KeyInfo             `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
 	More    bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
 	Version *Version               `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
-	// For made_by: how many keys were skipped because their maker is not recorded. It is absent if the leader is of a
-	// release that ignores made_by.
+	// For made_by: how many keys were skipped because their maker is not recorded. Release 0.9 needs it to be present.
 	UnknownMakers *uint32 `protobuf:"varint,4,opt,name=unknown_makers,json=unknownMakers,proto3,oneof" json:"unknown_makers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1163,7 +1162,7 @@ func (x *KeySigningAnswer) GetVersion() *Version {
 }
 
 // KeyTicketRequest shows the signature of an S3 client, to get a ticket with which the
-// gateway acts as that client's key. It needs feature level 3.
+// gateway acts as that client's key.
 type KeyTicketRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty: only ask whether the sender may act for clients.
@@ -1174,14 +1173,14 @@ type KeyTicketRequest struct {
 	// For Signature Version 4: the date in UTC, as in 20260102, and the region. Empty: version 2.
 	Day    string `protobuf:"bytes,4,opt,name=day,proto3" json:"day,omitempty"`
 	Region string `protobuf:"bytes,5,opt,name=region,proto3" json:"region,omitempty"`
-	// The session token of temporary credentials. It needs feature level 4.
+	// The session token of temporary credentials.
 	Token string `protobuf:"bytes,6,opt,name=token,proto3" json:"token,omitempty"`
 	// Without an id: a bucket in which the sender asks for its own folders.
 	FoldersIn string `protobuf:"bytes,680,opt,name=folders_in,json=foldersIn,proto3" json:"folders_in,omitempty"`
 	// For an S3 request that may outlast its credentials: the ticket with which it began, and how long ago that was.
 	FirstTicket []byte `protobuf:"bytes,700,opt,name=first_ticket,json=firstTicket,proto3" json:"first_ticket,omitempty"`
 	RunningMs   uint64 `protobuf:"varint,701,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
-	// Set from release 0.5 on, so that the leader can name the gateways that are too old to report their load.
+	// Gateways always set it. A leader of release 0.9 lists one without it as too old to report its load.
 	SupportsLoad  bool `protobuf:"varint,770,opt,name=supports_load,json=supportsLoad,proto3" json:"supports_load,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1666,7 +1665,7 @@ type KeyCanRequest struct {
 	IsPrefix bool `protobuf:"varint,6,opt,name=is_prefix,json=isPrefix,proto3" json:"is_prefix,omitempty"`
 	// Condition keys and their values.
 	Facts []*Meta `protobuf:"bytes,7,rep,name=facts,proto3" json:"facts,omitempty"`
-	// In place of id: the name of a user or of a role. An empty owner is the caller's. They need feature level 4.
+	// In place of id: the name of a user or of a role. An empty owner is the caller's.
 	User  string `protobuf:"bytes,8,opt,name=user,proto3" json:"user,omitempty"`
 	Role  string `protobuf:"bytes,9,opt,name=role,proto3" json:"role,omitempty"`
 	Owner string `protobuf:"bytes,10,opt,name=owner,proto3" json:"owner,omitempty"`
@@ -1888,7 +1887,7 @@ func (x *KeyCanAnswer) GetPolicy() string {
 	return ""
 }
 
-// KeySetRequest makes the key of a user inactive, or active again. Feature level 4.
+// KeySetRequest makes the key of a user inactive, or active again.
 type KeySetRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`

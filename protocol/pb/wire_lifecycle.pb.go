@@ -285,8 +285,7 @@ func (x *LifecycleRule) GetSpelling() uint32 {
 	return 0
 }
 
-// LifecyclePreviewRequest asks for one page of what lifecycle rules would delete. It changes nothing, and
-// needs feature level 3.
+// LifecyclePreviewRequest asks for one page of what lifecycle rules would delete. It changes nothing.
 type LifecyclePreviewRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Bucket string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`

@@ -77,7 +77,7 @@ func (Link_State) EnumDescriptor() ([]byte, []int) {
 type Link_Reason int32
 
 const (
-	// The call has succeeded, or the sender runs a release before 0.8.
+	// The call has succeeded.
 	Link_NONE Link_Reason = 0
 	// The error shows no cause.
 	Link_OTHER Link_Reason = 1

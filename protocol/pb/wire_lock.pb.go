@@ -253,8 +253,7 @@ func (x *LockChange) GetLegalHold() bool {
 	return false
 }
 
-// LockRequest changes the lock of an object version, which keeps its version and its date. It needs
-// feature level 3.
+// LockRequest changes the lock of an object version, which keeps its version and its date.
 type LockRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Call   *Call                  `protobuf:"bytes,1,opt,name=call,proto3" json:"call,omitempty"`

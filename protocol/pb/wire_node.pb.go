@@ -192,7 +192,7 @@ type BlockNode struct {
 	// The links that it reports as slow or broken: those to metaservers, and to nodes that the leader reaches.
 	BadLinks []*Link `protobuf:"bytes,1101,rep,name=bad_links,json=badLinks,proto3" json:"bad_links,omitempty"`
 	// The name of the machine of `ashlar server` that runs it. Empty for a separate blockserver, and for a node that
-	// has last registered below feature level 9.
+	// has not registered since the migration.
 	Machine       string `protobuf:"bytes,1172,opt,name=machine,proto3" json:"machine,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -439,7 +439,7 @@ type FolderEncryption struct {
 	// The name of the recovery key that opens the folder; empty if none does. Of a node: empty unless one
 	// key opens all its encrypted folders.
 	RecoveryKey string `protobuf:"bytes,2,opt,name=recovery_key,json=recoveryKey,proto3" json:"recovery_key,omitempty"`
-	// The file with the root key is on the same physical disk. In the log from feature level 5 on.
+	// The file with the root key is on the same physical disk.
 	RootKeyOnDisk bool `protobuf:"varint,3,opt,name=root_key_on_disk,json=rootKeyOnDisk,proto3" json:"root_key_on_disk,omitempty"`
 	// The encrypted folder is a disk of `ashlar server`, which can run a metaserver there. Only of nodes.
 	OfMachine     bool `protobuf:"varint,4,opt,name=of_machine,json=ofMachine,proto3" json:"of_machine,omitempty"`
@@ -714,11 +714,11 @@ type RegisterRequest struct {
 	Start []byte `protobuf:"bytes,6,opt,name=start,proto3" json:"start,omitempty"`
 	// The earliest version of a FirstLockRequest. Restored metadata may not know it.
 	FirstLock *Version `protobuf:"bytes,50,opt,name=first_lock,json=firstLock,proto3" json:"first_lock,omitempty"`
-	// Of all its folders, as in FolderEncryption. Ignored below feature level 4.
+	// Of all its folders, as in FolderEncryption.
 	Encryption EncryptionState `protobuf:"varint,310,opt,name=encryption,proto3,enum=ashlar.v1.EncryptionState" json:"encryption,omitempty"`
-	// The start of the last registration that each disk has recorded. Ignored below feature level 5.
+	// The start of the last registration that each disk has recorded.
 	LastStarts [][]byte `protobuf:"bytes,590,rep,name=last_starts,json=lastStarts,proto3" json:"last_starts,omitempty"`
-	// As in BlockNode. Ignored below feature level 9.
+	// As in BlockNode.
 	Machine       string `protobuf:"bytes,1172,opt,name=machine,proto3" json:"machine,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -843,7 +843,7 @@ type RegisterAnswer struct {
 	RecoveryPublicKey []byte `protobuf:"bytes,310,opt,name=recovery_public_key,json=recoveryPublicKey,proto3" json:"recovery_public_key,omitempty"`
 	// As in ClusterStatus.
 	EncryptionRequired bool `protobuf:"varint,311,opt,name=encryption_required,json=encryptionRequired,proto3" json:"encryption_required,omitempty"`
-	// The cluster's feature level, which decides the format of new block files. Releases before 0.5 send 0.
+	// The cluster's feature level, which decides the format of new block files.
 	FeatureLevel  uint32 `protobuf:"varint,710,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1528,7 +1528,7 @@ type NodeStopRequest struct {
 	Node  uint32                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
 	// The most blocks to list that would have too few copies.
 	Limit uint32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
-	// If node is 0, the question is about these nodes and metaservers together. Releases before 0.9 respond with not-found.
+	// If node is 0, the question is about these nodes and metaservers together.
 	Nodes         []uint32 `protobuf:"varint,1260,rep,packed,name=nodes,proto3" json:"nodes,omitempty"`
 	Members       []string `protobuf:"bytes,1261,rep,name=members,proto3" json:"members,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -46,22 +46,21 @@ type CommitRequest struct {
 	// If the client's key may not read all objects: a pass to each block, from a blockserver
 	// that got its bytes, or from a lookup.
 	Passes [][]byte `protobuf:"bytes,14,rep,name=passes,proto3" json:"passes,omitempty"`
-	// Ignored below feature level 2.
-	Labels *Labels `protobuf:"bytes,15,opt,name=labels,proto3" json:"labels,omitempty"`
-	// The rest is ignored below feature level 3. An ACL or an owner needs a created bucket.
+	Labels *Labels  `protobuf:"bytes,15,opt,name=labels,proto3" json:"labels,omitempty"`
+	// An ACL or an owner needs a created bucket.
 	Attributes *Attributes `protobuf:"bytes,20,opt,name=attributes,proto3" json:"attributes,omitempty"`
 	// The object is a copy of this one, and inherits what attributes leaves out. If the source
 	// has another version, the response is changed.
 	AttributesFrom *ObjectVersion   `protobuf:"bytes,21,opt,name=attributes_from,json=attributesFrom,proto3" json:"attributes_from,omitempty"`
 	InBucket       *BucketCondition `protobuf:"bytes,22,opt,name=in_bucket,json=inBucket,proto3" json:"in_bucket,omitempty"`
-	// From feature level 4 on: the object is a copy of one with this bucket and name, and gets its
+	// The object is a copy of one with this bucket and name, and gets its
 	// long table of parts. The default is attributes_from.
 	PartsFrom *ObjectVersion `protobuf:"bytes,210,opt,name=parts_from,json=partsFrom,proto3" json:"parts_from,omitempty"`
 	// For a bucket with object lock. Without a retention, the object gets the bucket's default.
 	Lock *LockChange `protobuf:"bytes,50,opt,name=lock,proto3" json:"lock,omitempty"`
 	// For operators: the object comes from another store. It gets no default retention.
 	Import *Import `protobuf:"bytes,70,opt,name=import,proto3" json:"import,omitempty"`
-	// Ignored below feature level 4. The feed reports the object as a copy.
+	// The feed reports the object as a copy.
 	Copied bool `protobuf:"varint,290,opt,name=copied,proto3" json:"copied,omitempty"`
 	// Their data blocks need no claims in the field claims.
 	Stripes       []*BornStripe `protobuf:"bytes,340,rep,name=stripes,proto3" json:"stripes,omitempty"`
@@ -396,7 +395,7 @@ func (x *CommitAnswer) GetVersionId() string {
 }
 
 // HoldRequest makes or renews a hold, which keeps blocks live for a running read or
-// put. A hold that is not renewed ends as an idle session does. It needs feature level 3.
+// put. A hold that is not renewed ends as an idle session does.
 type HoldRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 16 random bytes that the client draws and keeps to itself.
@@ -618,13 +617,12 @@ type LookupRequest struct {
 	// If this hold is on if_version, the response has its blocks, whatever has become of the
 	// object. Of the object it then has only the version, and the end of what is held as size.
 	Hold []byte `protobuf:"bytes,9,opt,name=hold,proto3" json:"hold,omitempty"`
-	// From feature level 3 on: the id of an object version; empty: the current object. Older
-	// metaservers ignore it, and their response has no version_id. Unless it is "null", if_version
+	// The id of an object version; empty: the current object. Unless it is "null", if_version
 	// may also be an earlier log version of that object version.
 	VersionId string `protobuf:"bytes,10,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`
 	// Describe a delete marker, instead of not-found.
 	Markers bool `protobuf:"varint,11,opt,name=markers,proto3" json:"markers,omitempty"`
-	// From feature level 3 on: the object that was current at this log version. It must be that of a
+	// The object that was current at this log version. It must be that of a
 	// snapshot, or not before the bucket's horizon. It does not go with version_id.
 	At *Version `protobuf:"bytes,80,opt,name=at,proto3" json:"at,omitempty"`
 	// The caller never takes the bytes of an object with protocol.EncryptedKey for its content. Others are refused such objects.
@@ -1079,7 +1077,7 @@ type LookupAnswer struct {
 	Version *Version `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`
 	// A pass to each block, if that of the layout is not enough.
 	Passes [][]byte `protobuf:"bytes,8,rep,name=passes,proto3" json:"passes,omitempty"`
-	// As in the request. Older metaservers describe the current state, and leave it out.
+	// As in the request. Release 0.9 checks it.
 	At            *Version `protobuf:"bytes,80,opt,name=at,proto3" json:"at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1288,7 +1286,7 @@ type ListAnswer struct {
 	// Not empty: more follows.
 	Next    string   `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
 	Version *Version `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
-	// As in the request. Older metaservers describe the current state, and leave it out.
+	// As in the request. Release 0.9 checks it.
 	At            *Version `protobuf:"bytes,80,opt,name=at,proto3" json:"at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1360,7 +1358,7 @@ func (x *ListAnswer) GetAt() *Version {
 }
 
 // FindRequest asks for the current objects that meet all its conditions. A ListAnswer without
-// prefixes answers it, whose page may be short or empty. It needs feature level 3.
+// prefixes answers it, whose page may be short or empty.
 type FindRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in ListRequest.
@@ -1498,7 +1496,7 @@ func (x *FindRequest) GetModifiedBeforeUnixMs() int64 {
 }
 
 // VersionListRequest lists object versions and delete markers by name, and for each name the
-// newest first. The first fields are those of ListRequest. It needs feature level 3.
+// newest first. The first fields are those of ListRequest.
 type VersionListRequest struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Bucket     string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`

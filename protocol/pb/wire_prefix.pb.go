@@ -181,7 +181,7 @@ func (x *DeletePrefixAnswer) GetJob() *Version {
 }
 
 // CopyPrefixRequest starts to copy or move every object of a bucket whose name begins
-// with prefix. In the new names, to_prefix stands in its place. It needs feature level 2.
+// with prefix. In the new names, to_prefix stands in its place.
 type CopyPrefixRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Call          *Call                  `protobuf:"bytes,1,opt,name=call,proto3" json:"call,omitempty"`
@@ -326,7 +326,7 @@ type PrefixCopy struct {
 	Pending uint32 `protobuf:"varint,7,opt,name=pending,proto3" json:"pending,omitempty"`
 	// The job can go on only when blocks of these objects have more copies.
 	Waits bool `protobuf:"varint,8,opt,name=waits,proto3" json:"waits,omitempty"`
-	// From feature level 3 on: the sources are the objects that past_bucket had at this version. That is the
+	// The sources are the objects that past_bucket had at this version. That is the
 	// job's bucket, or the one whose snapshot it shows.
 	At         *Version `protobuf:"bytes,85,opt,name=at,proto3" json:"at,omitempty"`
 	PastBucket string   `protobuf:"bytes,86,opt,name=past_bucket,json=pastBucket,proto3" json:"past_bucket,omitempty"`
@@ -334,12 +334,11 @@ type PrefixCopy struct {
 	Restore *Restore `protobuf:"bytes,87,opt,name=restore,proto3" json:"restore,omitempty"`
 	Deleted uint64   `protobuf:"varint,88,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	// The job was canceled because it could no longer read that version.
-	Lapsed bool `protobuf:"varint,89,opt,name=lapsed,proto3" json:"lapsed,omitempty"`
-	// From feature level 4 on.
+	Lapsed  bool     `protobuf:"varint,89,opt,name=lapsed,proto3" json:"lapsed,omitempty"`
 	LeftOut *LeftOut `protobuf:"bytes,210,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
-	// From feature level 4 on: set if the job restores a moment before its bucket was deleted.
+	// Set if the job restores a moment before its bucket was deleted.
 	BucketReturn *BucketReturn `protobuf:"bytes,220,opt,name=bucket_return,json=bucketReturn,proto3" json:"bucket_return,omitempty"`
-	// From feature level 4 on: set if the job fills a fork.
+	// Set if the job fills a fork.
 	Fork          *ForkJob `protobuf:"bytes,470,opt,name=fork,proto3" json:"fork,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -264,7 +264,7 @@ type UsageAnswer struct {
 	Buckets []*BucketUsage         `protobuf:"bytes,1,rep,name=buckets,proto3" json:"buckets,omitempty"`
 	// Not empty: more follows.
 	Next string `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
-	// Objects from before feature level 3 are still being counted, so some are missing.
+	// Objects of a migrated store are still being counted, so some are missing.
 	Counting      bool     `protobuf:"varint,3,opt,name=counting,proto3" json:"counting,omitempty"`
 	Version       *Version `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -524,7 +524,7 @@ func (x *QuotaCheckAnswer) GetConflict() string {
 	return ""
 }
 
-// Limit restricts an owner, a user or a key. 0 means no limit. It needs feature level 5.
+// Limit restricts an owner, a user or a key. 0 means no limit.
 type Limit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Only for an owner: the sum over its buckets of BucketUsage.total, and the number of its buckets.

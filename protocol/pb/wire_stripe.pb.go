@@ -331,7 +331,7 @@ func (x *RecipePiece) GetSources() []string {
 	return nil
 }
 
-// BornStripe is a stripe that a gateway has stored for the blocks of one commit or page. It needs feature level 4.
+// BornStripe is a stripe that a gateway has stored for the blocks of one commit or page.
 // If it is refused, the response is claims-refused, and lists its data blocks.
 type BornStripe struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -341,7 +341,7 @@ type BornStripe struct {
 	// One for each piece, in their order; block is the position. Those of data blocks have a form.
 	Claims []*Claim `protobuf:"bytes,2,rep,name=claims,proto3" json:"claims,omitempty"`
 	// The checksums of the claims prove the parity, so the stripe is sealed at once. The leader overwrites the
-	// client's value. It needs feature level 5.
+	// client's value.
 	Verified      bool `protobuf:"varint,720,opt,name=verified,proto3" json:"verified,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

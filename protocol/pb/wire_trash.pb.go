@@ -170,7 +170,7 @@ type UndeleteRequest struct {
 	// In a bucket with versioning: the object takes its old id and place among the versions, so
 	// it becomes current only if no version is newer. No precondition is implied.
 	KeepId bool `protobuf:"varint,30,opt,name=keep_id,json=keepId,proto3" json:"keep_id,omitempty"`
-	// From feature level 4 on, for operators: the object is of a former bucket of this name.
+	// For operators: the object is of a former bucket of this name.
 	Former        bool `protobuf:"varint,220,opt,name=former,proto3" json:"former,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -264,8 +264,7 @@ type UndeleteAnswer struct {
 	Replaced        bool     `protobuf:"varint,3,opt,name=replaced,proto3" json:"replaced,omitempty"`
 	ReplacedVersion *Version `protobuf:"bytes,4,opt,name=replaced_version,json=replacedVersion,proto3" json:"replaced_version,omitempty"`
 	// As in CommitAnswer.
-	VersionId string `protobuf:"bytes,30,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`
-	// From feature level 4 on.
+	VersionId     string   `protobuf:"bytes,30,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`
 	LeftOut       *LeftOut `protobuf:"bytes,210,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -533,7 +532,7 @@ type TrashEmptyRequest struct {
 	After        string                 `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
 	AfterVersion *Version               `protobuf:"bytes,4,opt,name=after_version,json=afterVersion,proto3" json:"after_version,omitempty"`
 	// Optional. With it, a repetition deletes nothing more and gets the first response
-	// again (from feature level 2 on).
+	// again.
 	Call *Call `protobuf:"bytes,5,opt,name=call,proto3" json:"call,omitempty"`
 	// As in TrashListRequest.
 	Former        bool `protobuf:"varint,220,opt,name=former,proto3" json:"former,omitempty"`

@@ -30,7 +30,7 @@ type UploadCreateRequest struct {
 	// blocks.
 	Bucket string `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	// Only for a part of a multipart upload: its name in bucket. Its blocks get the code of the upload's bucket,
-	// if that has code_writes. Ignored below feature level 4.
+	// if that has code_writes.
 	Part          string `protobuf:"bytes,340,opt,name=part,proto3" json:"part,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

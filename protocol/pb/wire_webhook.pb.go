@@ -34,7 +34,7 @@ type Webhook struct {
 	Ca []byte `protobuf:"bytes,4,opt,name=ca,proto3" json:"ca,omitempty"`
 	// The most events in one request; 0: one.
 	Batch uint32 `protobuf:"varint,5,opt,name=batch,proto3" json:"batch,omitempty"`
-	// From feature level 4 on: it gets MinIO's records instead of S3's.
+	// It gets MinIO's records instead of S3's.
 	MinioFormat   bool `protobuf:"varint,290,opt,name=minio_format,json=minioFormat,proto3" json:"minio_format,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

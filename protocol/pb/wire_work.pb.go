@@ -381,7 +381,7 @@ func (x *WorkBackupAnswer) GetFailure() string {
 type WorkSettings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Bit i pauses class i. Bit 7 pauses the emptying of the trash, and prefix jobs
-	// that began before the metadata was restored. Bit 13 pauses the conversion of buckets, and needs feature level 4.
+	// that began before the metadata was restored. Bit 13 pauses the conversion of buckets.
 	PausedClasses      uint32 `protobuf:"varint,1,opt,name=paused_classes,json=pausedClasses,proto3" json:"paused_classes,omitempty"`
 	TranquilityPercent uint32 `protobuf:"varint,2,opt,name=tranquility_percent,json=tranquilityPercent,proto3" json:"tranquility_percent,omitempty"`
 	GraceMs            uint64 `protobuf:"varint,3,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"`
@@ -630,10 +630,9 @@ type WorkSetRequest struct {
 	// 0: the default.
 	CodeAfterMs    *uint64 `protobuf:"varint,100,opt,name=code_after_ms,json=codeAfterMs,proto3,oneof" json:"code_after_ms,omitempty"`
 	RecodeWithinMs *uint64 `protobuf:"varint,101,opt,name=recode_within_ms,json=recodeWithinMs,proto3,oneof" json:"recode_within_ms,omitempty"`
-	// It needs feature level 4.
-	NeverYields   *bool `protobuf:"varint,420,opt,name=never_yields,json=neverYields,proto3,oneof" json:"never_yields,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	NeverYields    *bool   `protobuf:"varint,420,opt,name=never_yields,json=neverYields,proto3,oneof" json:"never_yields,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *WorkSetRequest) Reset() {

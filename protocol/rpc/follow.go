@@ -116,7 +116,7 @@ func (s *Server) HandleFailureReports() {
 }
 
 // ReportFailure asks the server at addr to log that the operation with this id has failed. code names the error in one
-// word. The report is best effort, and older servers reject it, so no error is returned.
+// word. The report is best effort, so no error is returned.
 func (c *Client) ReportFailure(ctx context.Context, addr, id, code string) {
 	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
 	defer fasthttp.ReleaseRequest(req)

@@ -48,10 +48,10 @@ func TestFailuresAreLoggedWithTheirID(t *testing.T) {
 	handleError(s, "/full", protocol.Errorf(protocol.Full, "no space"))
 	handleError(s, "/damaged", protocol.Errorf(protocol.HashMismatch, "other bytes"))
 	s.HandleFailureReports()
-	// A server of an earlier release has no path for reports.
-	earlier, _ := newLoggingServer(nil)
-	Handle(earlier, "/echo", echo)
-	addr, earlierAddr, c := startServer(t, s), startServer(t, earlier), newTestClient(t, ClientConfig{})
+	// This server has no path for reports.
+	other, _ := newLoggingServer(nil)
+	Handle(other, "/echo", echo)
+	addr, otherAddr, c := startServer(t, s), startServer(t, other), newTestClient(t, ClientConfig{})
 	call := func(ctx context.Context, addr, path string) error {
 		return c.Call(ctx, addr, path, &pb.PrepareRequest{}, &pb.PrepareAnswer{})
 	}
@@ -67,7 +67,7 @@ func TestFailuresAreLoggedWithTheirID(t *testing.T) {
 
 	var op trace.Trace
 	op.Start(t.Context())
-	if err := call(&op, earlierAddr, "/echo"); err != nil {
+	if err := call(&op, otherAddr, "/echo"); err != nil {
 		t.Fatal(err)
 	}
 	wantKind(t, call(&op, addr, "/damaged"), protocol.HashMismatch)

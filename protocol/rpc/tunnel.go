@@ -20,7 +20,7 @@ import (
 //
 // After the response, each of the two connections carries only the client's bytes. So TLS and the proof of the access key
 // are end to end, and the server authenticates the client as always. It trusts the relay only for the client's IP address,
-// which policies and the audit log need. Servers up to release 0.6 know neither path.
+// which policies and the audit log need.
 const (
 	pathRelay     = "/v1/relay"
 	pathRelayed   = "/v1/relayed"
