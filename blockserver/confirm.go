@@ -28,9 +28,6 @@ const (
 type confirmation struct {
 	*pb.ConfirmAnswer
 	leader string
-	// isOlder means that the leader's release cannot confirm requests. Sent then only says that the request has no id,
-	// like all requests from that release.
-	isOlder bool
 }
 
 func isNeverFinal(error) bool { return false }
@@ -43,12 +40,7 @@ func (s *Server) askToConfirm(ctx context.Context, client *rpc.Client, id []byte
 		addrs: s.leaderFirst(), latency: &s.leaderLatency, limit: cmp.Or(s.cfg.confirmTimeout, askTimeout), isFinal: isNeverFinal, prefer: preferRefusal,
 		ask: func(ctx context.Context, addr string) (confirmation, error) {
 			c := confirmation{ConfirmAnswer: &pb.ConfirmAnswer{}, leader: addr}
-			err := client.Call(ctx, addr, protocol.PathNodeConfirm, q, c.ConfirmAnswer)
-			if protocol.KindOf(err) == protocol.NotFound {
-				c.isOlder, c.Sent = true, len(id) == 0
-				err = client.Call(ctx, addr, protocol.PathClusterStatus, &pb.ClusterStatusRequest{}, &pb.ClusterStatus{}) // only a leader responds
-			}
-			return c, err
+			return c, client.Call(ctx, addr, protocol.PathNodeConfirm, q, c.ConfirmAnswer)
 		},
 	}.run(ctx)
 	if err == nil {
@@ -62,14 +54,9 @@ func (s *Server) askToConfirm(ctx context.Context, client *rpc.Client, id []byte
 func (s *Server) confirm(ctx context.Context, m *membership, id []byte) error {
 	seen := s.store.HighestSeen()
 	c, err := s.askToConfirm(ctx, s.peers, id)
-	switch {
-	case err != nil:
+	if err != nil {
 		return protocol.Errorf(protocol.Unavailable, "the node must confirm orders with the leader, but finds no leader among the metaservers %v: %w",
 			s.metaservers(), err)
-	case c.isOlder && c.Sent:
-		return nil
-	case c.isOlder:
-		return followsError(c.leader)
 	}
 	s.store.SetFeatureLevel(c.GetFeatureLevel())
 	switch splitbrain.Judge(m.start, seen, c.ConfirmAnswer) {

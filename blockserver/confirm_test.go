@@ -62,7 +62,7 @@ func TestNodeObeysOnlyWhatItsLeaderConfirms(t *testing.T) {
 	remove := deleteOrder(n.putAt([]byte("stone"), "1.20"), 30)
 
 	n.wantKind(clone.order(n, remove), protocol.PreconditionFailed)
-	// A clone of an earlier release sends no id. Its high term must not lock the real leader out.
+	// The high term of a clone must not lock the real leader out.
 	_, a := n.sendOrders(&pb.OrdersRequest{Generation: 1, Term: 99, Incarnation: 9, Orders: []*pb.Order{remove}})
 	n.wantKind(a, protocol.PreconditionFailed)
 	n.wantKind(n.do(http.MethodPut, protocol.PathMetadata+"/0", nil, protocol.HeaderOrder, hex.EncodeToString([]byte(clone.addr))), protocol.PreconditionFailed)
@@ -117,7 +117,6 @@ func TestNodeReportsARollbackBeforeItObeys(t *testing.T) {
 	t.Parallel()
 	own := newLeader(t, 1)
 	cfg := configFor(t, own.addr)
-	cfg.confirmEvery = time.Hour
 	n := startNode(t, cfg)
 	n.waitReady()
 	h := n.putAt([]byte("stone"), "1.60")
@@ -143,13 +142,4 @@ func TestNodeNoticesThatACopyHasTakenItsPlace(t *testing.T) {
 	if last := asked[1].GetLastStarts(); len(last) != 1 || !bytes.Equal(last[0], asked[0].GetStart()) {
 		t.Errorf("the disk shows the starts %x, not %x", last, asked[0].GetStart())
 	}
-}
-
-func TestLeaderOfAnEarlierReleaseIsNotReplacedByANewerCopy(t *testing.T) {
-	t.Parallel()
-	n := startReady(t)
-	remove := deleteOrder(n.putAt([]byte("stone"), "1.20"), 30)
-	n.wantKind(newLeader(t, 1).order(n, remove), protocol.PreconditionFailed)
-	n.wantKind(newLeader(t, 2).order(n, remove), protocol.PreconditionFailed)
-	n.wantStone(http.StatusOK)
 }

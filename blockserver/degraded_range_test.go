@@ -113,8 +113,8 @@ func TestStandInForwardsTheRangeOfACopy(t *testing.T) {
 	b.wantCheapPage(b.nodes[1], 200_000)
 }
 
-// The source of shard 1 ignores ranges, as release 0.5 does. Later its file rots.
-func TestDegradedRangeSurvivesAnOldOrWrongSource(t *testing.T) {
+// The source of shard 1 sends all its frames instead of a range. Later its file rots.
+func TestDegradedRangeSurvivesAWholeOrWrongShard(t *testing.T) {
 	t.Parallel()
 	b := newRangeBed(t, blockzstd.Off)
 	var flip atomic.Uint32
@@ -178,26 +178,4 @@ func TestNodesShareTheMemoryOfTheirProcess(t *testing.T) {
 		t.Errorf("beyond the limit of the process: %v", err)
 	}
 	b.nodes[3].wantNoLease()
-}
-
-func TestRangeReservesTheWholeShardsOfAnOldSource(t *testing.T) {
-	t.Parallel()
-	b := newRangeBed(t, blockzstd.Off)
-	var reserved atomic.Int64
-	source := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get(pieces.HeaderStoredRange) != "" {
-			reserved.Store(b.nodes[2].memory.bytes.Used())
-		}
-		w.Header().Set(protocol.HeaderRequest, r.Header.Get(protocol.HeaderRequest))
-		w.Header().Set("Content-Length", fmt.Sprint(len(b.frames[1])))
-		_, _ = w.Write(b.frames[1])
-	}))
-	defer source.Close()
-	b.descriptor.Pieces[1].Sources = []string{source.Listener.Addr().String()}
-	b.remove(0)
-	b.publish()
-	wait.Until(t, "a range that reserves the memory of k shards", func() bool {
-		b.readPage(b.nodes[2], 200_000)
-		return reserved.Load() >= int64(stripeData*len(b.frames[1]))
-	})
 }

@@ -2,11 +2,13 @@ package blockserver
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"io"
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -51,13 +53,15 @@ type registrar struct {
 	prepares int
 	reports  []*pb.ReportRequest
 	response func(q *pb.RegisterRequest) (*pb.RegisterAnswer, error)
-	// keys are those that it gives to nodes; nil: it is too old to have any.
+	// keys are those that it gives to nodes; nil: it has none.
 	keys *pb.NodeKeysAnswer
 	// lastMark is the mark of the revoked certificates in the last request for keys.
 	lastMark atomic.Uint64
+	// level is the feature level that it reports.
+	level atomic.Uint32
 	// status is its response about the cluster; nil: it does not lead.
 	status *pb.ClusterStatus
-	// confirms responds to ConfirmRequests; nil: it is too old for them.
+	// confirms responds to ConfirmRequests; nil: it confirms every request.
 	confirms atomic.Pointer[func(*pb.ConfirmRequest) (*pb.ConfirmAnswer, error)]
 	// descriptors responds to the requests of stand-ins; nil: the cluster has no erasure codes.
 	descriptors func(*pb.RecipeRequest) (*pb.RecipeAnswer, error)
@@ -89,7 +93,7 @@ func startRegistrar(t testing.TB, certificate *trust.Source, generation func() u
 		if confirm := r.confirms.Load(); confirm != nil {
 			return (*confirm)(q)
 		}
-		return nil, protocol.Errorf(protocol.NotFound, "there is nothing at %s", protocol.PathNodeConfirm)
+		return r.confirmAny(q), nil
 	})
 	rpc.Handle(server, protocol.PathRecipe, func(_ context.Context, q *pb.RecipeRequest) (*pb.RecipeAnswer, error) {
 		r.mu.Lock()
@@ -103,10 +107,7 @@ func startRegistrar(t testing.TB, certificate *trust.Source, generation func() u
 		r.lastMark.Store(q.GetRevokedMark())
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if r.keys == nil {
-			return nil, protocol.Errorf(protocol.NotFound, "there is nothing at %s", protocol.PathNodeKeys)
-		}
-		return r.keys, nil
+		return cmp.Or(r.keys, &pb.NodeKeysAnswer{}), nil
 	})
 	rpc.Handle(server, protocol.PathPrepare, func(context.Context, *pb.PrepareRequest) (*pb.PrepareAnswer, error) {
 		r.mu.Lock()
@@ -152,10 +153,21 @@ func (r *registrar) register(_ context.Context, q *pb.RegisterRequest) (*pb.Regi
 func (r *registrar) admit(q *pb.RegisterRequest) (*pb.RegisterAnswer, error) {
 	a := &pb.RegisterAnswer{Node: 7, Incarnation: 3, Cluster: r.cluster[:], Version: &pb.Version{Generation: max(1, q.GetHighestSeen().GetGeneration()), Counter: 50}}
 	a.HasCodes = r.descriptors != nil
+	a.FeatureLevel = r.level.Load()
 	for i := range q.GetDisks() {
 		a.DiskNumbers = append(a.DiskNumbers, uint32(i))
 	}
 	return a, nil
+}
+
+// confirmAny confirms every request. All nodes have the same number here, so sendOrders names the node by using its start
+// as the id. A request without an id is taken to be of the node that has registered last.
+func (r *registrar) confirmAny(q *pb.ConfirmRequest) *pb.ConfirmAnswer {
+	start := q.GetId()
+	if asked := r.registerRequests(); len(start) == 0 && len(asked) > 0 {
+		start = asked[len(asked)-1].GetStart()
+	}
+	return &pb.ConfirmAnswer{Sent: true, Start: start, Version: &pb.Version{Generation: math.MaxUint32}, FeatureLevel: r.level.Load()}
 }
 
 // leadWith makes it the leader, which responds with this status of the cluster.
@@ -206,6 +218,7 @@ func configFor(t testing.TB, metaservers ...string) Config {
 	return Config{
 		Listen: "127.0.0.1:0", Metaservers: metaservers, Zone: "z1",
 		Data: []store.Dir{{Path: t.TempDir()}}, Logger: slog.New(slog.DiscardHandler),
+		confirmEvery: time.Hour, // A registrar cannot tell which of its nodes asks.
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
 	"github.com/ashlar/ashlar/blockserver/orders"
 	"github.com/ashlar/ashlar/blockserver/store"
@@ -38,6 +40,10 @@ func verifyOrder(h protocol.Hash, u uint64) *pb.Order {
 // sendOrders sends a batch of orders as a leader does.
 func (n *node) sendOrders(q *pb.OrdersRequest) (*pb.OrdersAnswer, response) {
 	n.t.Helper()
+	if m := n.member.Load(); m != nil && q.Id == nil {
+		q = proto.CloneOf(q)
+		q.Id = m.start // see confirmAny
+	}
 	body, err := q.MarshalVT()
 	if err != nil {
 		n.t.Fatal(err)

@@ -129,8 +129,8 @@ func (s *Server) learnKeys(ctx context.Context, client *rpc.Client, m *membershi
 			s.revokedMarks.Store(addresses[i], ans.GetRevokedMark())
 		}
 		switch {
-		case protocol.KindOf(err) == protocol.NotFound, err == nil && len(ans.GetPassKeys()) == 0:
-			lacked, err = true, nil
+		case err == nil && len(ans.GetPassKeys()) == 0:
+			lacked = true
 		case err == nil:
 			sent = access.SentKeys{First: ans.GetFirst(), Present: ans.GetPresent(), Pass: ans.GetPassKeys(), Claim: ans.GetClaimKeys()}
 			learned, err = access.ReadNodeKeys(m.cluster, sent)

@@ -32,7 +32,7 @@ type stripeBed struct {
 	code      uint32
 	encode    func(plain []byte) []byte
 	configure func(*Config)
-	// level is the feature level of the stores, unless it is 0.
+	// level is the feature level of the cluster.
 	level uint32
 	// nodes, and the pieces of recipe, are in the order of positions. plain and frames are those of the data.
 	nodes         []*node
@@ -61,6 +61,7 @@ func newStripeBedOf(t testing.TB, data [][]byte, parity int, newDisk func() stor
 	for _, apply := range change {
 		apply(b)
 	}
+	b.meta.level.Store(b.level)
 	for range len(data) + parity {
 		b.nodes = append(b.nodes, b.addNode())
 	}
@@ -86,9 +87,6 @@ func (b *stripeBed) addNode() *node {
 	b.configure(&cfg)
 	n := startNode(b.t, cfg)
 	n.waitReady()
-	if b.level > 0 {
-		n.store.SetFeatureLevel(b.level)
-	}
 	return n
 }
 

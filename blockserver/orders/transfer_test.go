@@ -9,21 +9,19 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-func TestASlowParityComputationOutlastsItsBatchOnlyIfTheLeaderAsksAgain(t *testing.T) {
-	for _, asksAgain := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			all := newTransfers()
-			defer all.close()
-			o := &pb.Order{Kind: pb.OrderKind_ORDER_KIND_SURVEY, CanWait: asksAgain}
-			tr := all.start(o, func(context.Context) *pb.OrderAnswer {
-				time.Sleep(2 * batchPatience)
-				return &pb.OrderAnswer{Outcome: pb.Outcome_OUTCOME_SURVEYED}
-			})
-			tr.movedAt.Store(new(time.Now().Add(batchPatience)))
-			result := all.await(t.Context(), tr, task{order: o, end: time.Now().Add(defaultSlice)})
-			if result.Running != asksAgain || (result.Outcome == pb.Outcome_OUTCOME_SURVEYED) == asksAgain {
-				t.Errorf("the leader asks again (%t): %v", asksAgain, result)
-			}
+func TestASlowParityComputationOutlastsItsBatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := newTransfers()
+		defer all.close()
+		o := &pb.Order{Kind: pb.OrderKind_ORDER_KIND_SURVEY}
+		tr := all.start(o, func(context.Context) *pb.OrderAnswer {
+			time.Sleep(2 * batchPatience)
+			return &pb.OrderAnswer{Outcome: pb.Outcome_OUTCOME_SURVEYED}
 		})
-	}
+		tr.movedAt.Store(new(time.Now().Add(batchPatience)))
+		result := all.await(t.Context(), tr, task{order: o, end: time.Now().Add(defaultSlice)})
+		if !result.Running || result.Outcome == pb.Outcome_OUTCOME_SURVEYED {
+			t.Errorf("the result is %v", result)
+		}
+	})
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// indexLevel is the feature level from which new files get an index. Below it, the cluster can be rolled back to a
-// release that cannot read them.
+// indexLevel is the feature level from which new files get an index. A node can serve a cluster below it only
+// before the migration, and then leaves the format of its disks as it is.
 const indexLevel = 5
 
 // SetFeatureLevel tells the store the cluster's feature level, which decides the format of new block files.

@@ -82,7 +82,7 @@ func (s *Store) Manifest(ctx context.Context, slot int) ([]byte, error) {
 }
 
 // unreadableManifest is error text that clients match, so it must not change. The error kind stays NotFound, because
-// older releases abort a rebuild of the metadata on any other kind.
+// release 0.9 expects that kind.
 const unreadableManifest = "cannot read the manifest in slot"
 
 // IsUnreadableManifest reports whether an error of Manifest is about a file that cannot be read, and not about an empty slot.

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// recordFile has one record as JSON. Earlier releases ignore it. It may be missing or out of date, because it decides
+	// recordFile has one record as JSON. It may be missing or out of date, because it decides
 	// nothing about blocks: the markers of the store say which disks the node has.
 	recordFile, recordTemp = "data/ashlar-folders.json", "tmp/folders"
 	// maxRecord bounds that file, in bytes.
