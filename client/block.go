@@ -41,8 +41,7 @@ type BlockStat struct {
 	Code Code `json:"code,omitempty"`
 	// Stripes are the erasure-coded stripes that contain the block. There are two while one stripe replaces another.
 	Stripes []Stripe `json:"stripes,omitempty"`
-	// Strength is the number of nodes that must be lost for the block to be lost. Metaservers of earlier releases leave
-	// it 0.
+	// Strength is the number of nodes that must be lost for the block to be lost.
 	Strength int `json:"strength,omitempty"`
 }
 

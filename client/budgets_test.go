@@ -67,7 +67,7 @@ func (w *world) holdRequests(
 	w.t.Helper()
 	link := &heldLink{prefix: []byte(method + " " + protocol.PathBlocks + "/"), resume: make(chan struct{}), at: map[string]int{}}
 	cfg.ExchangeTimeout = 10 * generous
-	cfg.WrapConn = func(conn net.Conn) net.Conn { return heldConn{conn.(*net.TCPConn), link} }
+	cfg = cfg.WrapConns(func(conn net.Conn) net.Conn { return heldConn{conn.(*net.TCPConn), link} })
 	c, done := w.Open(cfg), make(chan error)
 	go func() { done <- work(w.t.Context(), c) }()
 	if !wait.For(func() bool { all, _ := link.count(); return all >= want }) {

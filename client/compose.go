@@ -30,7 +30,7 @@ type Source struct {
 // Copy stores the content of an object under another name, without moving its bytes. The copy keeps
 // the content type and the user metadata, unless WithContentType or WithUserMetadata replace them.
 // An object can be copied to its own name, to change these. Only a copy of the whole content keeps
-// the ETag and the checksums of S3. From feature level 3 on, it keeps the tags. Within one bucket, a copy
+// the ETag and the checksums of S3. It keeps the tags. Within one bucket, a copy
 // by the object's owner and every move also keep the ACL and the owner.
 //
 // It fails with ErrNotFound if there is no such object, and with ErrChanged if from.Version is set and

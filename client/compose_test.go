@@ -9,7 +9,6 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -231,20 +230,6 @@ func openThrough(w *world, change func(path string) string) *client.Client {
 	})
 	w.t.Cleanup(server.Close)
 	return w.Open(client.Config{Endpoints: []string{server.Listener.Addr().String()}})
-}
-
-// TestCopyWithOlderServers: a metaserver that does not know the request for a copied page gets the blocks
-// one by one.
-func TestCopyWithOlderServers(t *testing.T) {
-	w := newWorld(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
-	c := openThrough(w, func(path string) string { return strings.ReplaceAll(path, protocol.PathUploadCopy, "/v1/later") })
-	content := randomBytes(w.rng, (protocol.MaxBlocksPerPage+1)<<10)
-	w.put(w.bucket, "a", content, client.WithBlockSize(1<<10))
-	if _, err := c.Copy(t.Context(), w.source("a"), w.bucket, "b"); err != nil {
-		t.Fatal(err)
-	}
-	w.get(w.bucket, "b", content)
-	t.Run("PutAtLevel1", func(t *testing.T) { testPutAtLevel1(t, w) })
 }
 
 // TestComposeKeepsSession: the session stays in use until the last bytes are stored, which can take long.

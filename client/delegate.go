@@ -16,8 +16,7 @@ type Delegate interface {
 }
 
 // ForDelegate returns a context whose bucket and object requests are authorized as d instead of with the client's own
-// key. A nil d undoes that. It requires the "gateway" permission or operator rights, and feature level 3. Older
-// metaservers ignore d, so first call admin.Client.Ticket, which fails on them. d must be safe for concurrent use.
+// key. A nil d undoes that. It requires the "gateway" permission or operator rights. d must be safe for concurrent use.
 //
 // Requests in a delegated context cannot set a bucket's trash retention, replication factor or erasure code.
 func ForDelegate(ctx context.Context, d Delegate) context.Context { return meta.ForDelegate(ctx, d) }

@@ -43,12 +43,12 @@
 //
 // # Calls for Ashlar's own gateway and tools
 //
-// The following names are exported because the S3 gateway and the `ashlar` command are built on this package. They keep
-// working, but a program that stores objects needs none of them.
+// The following names are exported because the S3 gateway and the `ashlar` command are built on this package. They may
+// change in any release, and a program that stores objects needs none of them.
 //
 //   - The gateway: [Client.Adopt], [Client.CreatesRows], [Client.CheckQuota], [Client.ReadFeedMessage], [Client.MemoryGrowth],
 //     [ForDelegate], [ForKey], [NewReadMemory], and the options [AsCopy], [Ciphertext], [CutLikeBucket], [WithCodeOf],
-//     [WithLabels], [WithReadMemory], [WithSettings], [WithStripeMemory] and [WithTrailer].
+//     [WithReadMemory], [WithSettings], [WithStripeMemory] and [WithTrailer].
 //   - Imports and replication: [Client.Pull], [Importing], [Client.ImportAttributes], [Client.ImportDelete],
 //     [Client.ImportMarker], [Client.Cursors], [Client.MoveCursor], [Client.AddFeedReader], [Client.AdvanceFeedReader]
 //     and [Client.RemoveFeedReader].

@@ -22,8 +22,8 @@ var (
 	ErrBucketExists = errorOfKind(protocol.BucketExists)
 	// ErrBucketNotEmpty: DeleteBucket found objects.
 	ErrBucketNotEmpty = errorOfKind(protocol.BucketNotEmpty)
-	// ErrNotAdopted: the bucket's S3 settings are still in a gateway's legacy format. Package s3 migrates them into the
-	// cluster's metadata.
+	// ErrNotAdopted: the bucket's S3 settings are still in the format of release 0.2. The leader moves them into the
+	// metadata by itself, so try again later.
 	ErrNotAdopted = errorOfKind(protocol.NotAdopted)
 	// ErrMalformedPolicy: a policy was refused; the error names the position in the policy.
 	ErrMalformedPolicy = errorOfKind(protocol.MalformedPolicy)

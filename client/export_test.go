@@ -12,6 +12,12 @@ import (
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
+// WrapConns returns cfg with a function that replaces each new TCP connection to a server.
+func (cfg Config) WrapConns(wrap func(net.Conn) net.Conn) Config {
+	cfg.wrapConn = wrap
+	return cfg
+}
+
 // SetKeepAlive sets how often a running upload sends a request to keep its session open.
 func (c *Client) SetKeepAlive(d time.Duration) { c.keepAlive = d }
 

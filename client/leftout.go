@@ -2,8 +2,7 @@ package client
 
 import "github.com/ashlar/ashlar/protocol/pb"
 
-// LeftOut counts, per attribute, the objects that were copied or restored without that attribute. Metaservers report
-// these counts from feature level 4 on.
+// LeftOut counts, per attribute, the objects that were copied or restored without that attribute.
 type LeftOut struct {
 	Tags      uint64 `json:"tags,omitempty"`
 	ACL       uint64 `json:"acl,omitempty"`

@@ -129,7 +129,7 @@ func (p *pull) awaitReady() error {
 	if err != nil {
 		return err
 	}
-	if o.hasContentType || o.metadata != nil || o.headers != nil || o.labels != nil {
+	if o.hasContentType || o.metadata != nil || o.headers != nil {
 		return protocol.Errorf(protocol.InvalidArgument, "Pull cannot replace the content type or the metadata of an object; WithFinalMetadata adds to them")
 	}
 	q := &p.request

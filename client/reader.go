@@ -18,8 +18,8 @@ import (
 
 // Reader reads one object or a range of it. It is not safe for concurrent use, except
 // that ReadAt and Close may be called at any time. If the object is replaced or deleted
-// meanwhile, the cluster keeps the old content until Close. Where it cannot, such as below feature
-// level 3, the Reader continues as long as the old blocks exist and then fails with ErrChanged.
+// meanwhile, the cluster keeps the old content until Close. Where it cannot, such as on a full disk, the Reader
+// continues as long as the old blocks exist and then fails with ErrChanged.
 type Reader struct {
 	client *Client
 	// trace is nil if the read is part of a larger operation.

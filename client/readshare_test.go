@@ -25,10 +25,8 @@ func TestReadAheadOnLongLink(t *testing.T) {
 	const blockSize, budget = 256 << 10, 16
 	w := newWorld(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
 	w.put(w.bucket, "object", bytes.Repeat(randomBytes(w.rng, budget*blockSize), 4), client.WithBlockSize(blockSize))
-	c := w.Open(client.Config{
-		MemoryBudget: budget * blockSize,
-		WrapConn:     func(conn net.Conn) net.Conn { return distantConn{conn.(*net.TCPConn)} },
-	})
+	delay := func(conn net.Conn) net.Conn { return distantConn{conn.(*net.TCPConn)} }
+	c := w.Open(client.Config{MemoryBudget: budget * blockSize}.WrapConns(delay))
 	read := func(r *client.Reader, blocks int64) {
 		t.Helper()
 		if _, err := io.CopyN(io.Discard, r, blocks*blockSize); err != nil {

@@ -13,7 +13,7 @@ import (
 // the object to its own name; the old version is treated like any overwritten object. Blocks that
 // already have enough copies are neither read nor sent. An object that already asks for the
 // same, or that is inline, is returned unchanged. Renew fails with ErrPreconditionFailed if the
-// object is replaced or deleted meanwhile. From feature level 2 on, the object keeps its tags, its
+// object is replaced or deleted meanwhile. The object keeps its tags, its
 // owner and its access control list.
 func (c *Client) Renew(ctx context.Context, bucket, name string) (Object, error) {
 	settings, err := c.Bucket(ctx, bucket)

@@ -1,7 +1,5 @@
 package client_test
 
-//lint:file-ignore SA1019 Only WrapConn lets a test count the bytes on the wire.
-
 import (
 	"bytes"
 	"fmt"
@@ -57,10 +55,8 @@ func TestBytesSent(t *testing.T) {
 		{"lines of JSON", lines[:size], nil, 128},
 	} {
 		var sent atomic.Int64
-		c := cluster.Open(client.Config{
-			BlockSize: protocol.NewClusterBlockSize,
-			WrapConn:  func(conn net.Conn) net.Conn { return countingConn{conn.(*net.TCPConn), &sent} },
-		})
+		count := func(conn net.Conn) net.Conn { return countingConn{conn.(*net.TCPConn), &sent} }
+		c := cluster.Open(client.Config{BlockSize: protocol.NewClusterBlockSize}.WrapConns(count))
 		if _, err := c.Put(t.Context(), "bucket", step.name, bytes.NewReader(step.content), step.opts...); err != nil {
 			t.Fatal(err)
 		}

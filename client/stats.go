@@ -42,7 +42,7 @@ type Uncoded struct {
 	Held int64 `json:"held,omitempty"`
 	// Memory counts bytes that were replicated because no memory was available to buffer their erasure-coded stripe.
 	Memory int64 `json:"memory,omitempty"`
-	// Nodes is for stripes that needed a node which was down, full, too slow or of an earlier release.
+	// Nodes is for stripes that needed a node which was down, full or too slow.
 	Nodes int64 `json:"nodes,omitempty"`
 	// Refused counts bytes that were replicated because the metaservers rejected their erasure-coded stripe at commit.
 	Refused int64 `json:"refused,omitempty"`

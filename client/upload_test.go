@@ -68,9 +68,9 @@ func testFailureDuringUploadCreation(t *testing.T, w *world) {
 	w.createWith(client.BucketChange{})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	c, err := client.Open(t.Context(), client.Config{Endpoints: w.Endpoints(), WrapConn: func(conn net.Conn) net.Conn {
+	c, err := client.Open(t.Context(), client.Config{Endpoints: w.Endpoints()}.WrapConns(func(conn net.Conn) net.Conn {
 		return &interceptedConn{Conn: conn, path: protocol.PathUploadCreate, before: cancel}
-	}})
+	}))
 	if err != nil {
 		t.Fatal(err)
 	}

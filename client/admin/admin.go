@@ -129,9 +129,8 @@ func (a *Client) Findings(ctx context.Context, stale bool) (*pb.FindingsAnswer, 
 
 // SetRedundancy changes the cluster's replication factor, its write quorum or both, and returns the old and the new
 // values. An empty request changes nothing. Existing blocks gain or lose copies afterwards, in the job that the
-// response names. It fails with [protocol.PreconditionFailed] if the cluster has too few nodes, with
-// [protocol.InvalidArgument] if the quorum would be above the replication factor, and with [protocol.Unsupported] below
-// feature level 3.
+// response names. It fails with [protocol.PreconditionFailed] if the cluster has too few nodes, and with
+// [protocol.InvalidArgument] if the quorum would be above the replication factor.
 func (a *Client) SetRedundancy(ctx context.Context, q *pb.ClusterSetRequest) (*pb.ClusterSetAnswer, error) {
 	return call[pb.ClusterSetAnswer](ctx, a, protocol.PathClusterSet, q)
 }

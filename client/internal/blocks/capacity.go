@@ -25,5 +25,5 @@ func (f *Fleet) NoteNodes(nodes []*pb.BlockNode) {
 	f.cfg.CapacityChanged()
 }
 
-// countDisks returns the working disks of a node. Metaservers before release 0.6 do not tell, so it is at least 1.
+// countDisks returns the working disks of a node, and at least 1.
 func countDisks(n *pb.BlockNode) int64 { return max(int64(n.GetDisks())-int64(n.GetBadDisks()), 1) }

@@ -37,8 +37,7 @@ type health struct {
 	inflight  int
 	// lagsUntil is the time until which writes avoid the node, after it alone kept a put waiting for a long time.
 	lagsUntil time.Time
-	// noPiecesUntil is the time until which the node gets no erasure-coded shards, because it was too slow for a stripe
-	// write or runs too old a release.
+	// noPiecesUntil is the time until which the node gets no erasure-coded shards, because it was too slow for a stripe write.
 	noPiecesUntil time.Time
 	// overtaken is set while a read that lost to a hedged request is still running on this node.
 	overtaken bool

@@ -167,10 +167,6 @@ func (f *Fleet) putShard(ctx context.Context, at Placement, position int, p *Enc
 	switch {
 	case err != nil:
 		return claim, fmt.Errorf("node %d: %w", n, err)
-	case claim.Form == protocol.Form{} && f.cfg.Direct.Find(at.from.nodes[n].GetAddress()) == nil:
-		// A node too old for write-time stripes cannot serve degraded reads either, so it must not store parity.
-		f.roster.avoidForPieces(n)
-		return claim, protocol.Errorf(protocol.Unsupported, "node %d does not support write-time stripes; upgrade it", n)
 	case isData && claim.Form != p.Form:
 		return claim, protocol.Errorf(protocol.HashMismatch, "node %d already has block %s with different compression", n, p.Hash.Short())
 	}

@@ -135,22 +135,6 @@ func (l *leader) wantSent(t *testing.T, what string, batches, alone int) {
 	l.batches, l.alone = 0, 0
 }
 
-// TestBatchingWithAnEarlierRelease: a server that does not know batches gets every request
-// alone.
-func TestBatchingWithAnEarlierRelease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := &leader{fails: protocol.Errorf(protocol.NotFound, "no such path: /v1/batch")}
-		b := newBatcher(l)
-		if err := errors.Join(lookUpTogether(t, t.Context(), lookups, b, 3, "")...); err != nil {
-			t.Error(err)
-		}
-		l.wantSent(t, "3 lookups", 1, 3)
-		if b.addToBatch(lookups, nil) != sendAlone {
-			t.Error("the server still gets batches")
-		}
-	})
-}
-
 // TestBatchingIsPrompt: whoever stops waiting returns at once, and the exchange ends with
 // the last of them.
 func TestBatchingIsPrompt(t *testing.T) {
