@@ -31,7 +31,7 @@ var Replicate = &Path{
 		CodeWrites:        carriedOnly("if the bucket there has an erasure code", "give it one, with `--code-writes on`"),
 		BlockSize:         atPromotion,
 		Cut:               atPromotion,
-		Compression:       carriedOnly("if the second site is at feature level 5", "upgrade its metaservers"),
+		Compression:       carried,
 		Published:         leftOut("snapshots stay in their cluster", "take and publish one at the second site"),
 	},
 	Version: VersionVerdicts{

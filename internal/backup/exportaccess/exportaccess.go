@@ -1,11 +1,10 @@
 // Package exportaccess is how `ashlar export` marks its requests, so that bucket policies do not apply to them. The mark
-// travels in the place of a gateway's delegation, and names the export's snapshot. Metaservers honor it for operators,
-// from feature level 6 on; earlier releases refuse it.
+// travels in the place of a gateway's delegation, and names the export's snapshot. Metaservers honor it for operators.
 package exportaccess
 
 import "strings"
 
-// Level is the feature level that a Mark needs.
+// Level is the feature level from which the state treats an export's snapshots specially.
 const Level = 6
 
 // format follows the format numbers of access.Delegation.

@@ -2,7 +2,7 @@
 //
 // A snapshot or the trash keeps a bucket as of a log version. Object versions cannot, because imported ones have old dates
 // and new log versions. So a time takes the place of the log version, in generation 0, which no log has. Every request that
-// reads the past can then name it, and a release that does not know it refuses it as too old.
+// reads the past can then name it.
 //
 //	0.SECOND           the object versions whose dates are before that Unix second, if none is missing
 //	0.(10¹² + SECOND)  those that are left

@@ -19,7 +19,7 @@ const Header = "Ashlar-Proof"
 
 const nearSuffix = " near"
 
-// FollowerLevel is the feature level from which a member may show its state without leading. An earlier leader does
+// FollowerLevel is the feature level from which a member may show its state without leading. Below it, a leader does
 // not wait for its own commit index, so it could then show an older state.
 const FollowerLevel = 9
 

@@ -20,11 +20,11 @@ func TestWhenAProofHolds(t *testing.T) {
 		after func(p *Proof)
 		floor uint64
 	}{
-		"a later read":                     {func(p *Proof) { learn(p, 8, nothing) }, 8},
-		"a response of an earlier release": {func(p *Proof) { p.Learn(&Call{}, 0) }, 0},
-		"a read that began before a drop":  {func(p *Proof) { p.Drop(); learn(p, 8, p.Drop) }, 0},
-		"a new proof keeps what was seen":  {func(p *Proof) { learn(p, 9, p.Drop); learn(p, 8, nothing) }, 9},
-		"the response has begun":           {func(p *Proof) { p.End(); learn(p, 8, nothing) }, 0},
+		"a later read":                    {func(p *Proof) { learn(p, 8, nothing) }, 8},
+		"a response without a position":   {func(p *Proof) { p.Learn(&Call{}, 0) }, 0},
+		"a read that began before a drop": {func(p *Proof) { p.Drop(); learn(p, 8, p.Drop) }, 0},
+		"a new proof keeps what was seen": {func(p *Proof) { learn(p, 9, p.Drop); learn(p, 8, nothing) }, 9},
+		"the response has begun":          {func(p *Proof) { p.End(); learn(p, 8, nothing) }, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p := &Proof{}

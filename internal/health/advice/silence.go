@@ -13,8 +13,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
-// These sentences travel in why_silent: the cause, "; ", and what helps. Releases up to 0.7 send and read no code, so
-// rewording one changes the advice during an upgrade from them.
+// These sentences travel in why_silent: the cause, "; ", and what helps.
 const (
 	SilenceRefused    = "connections are refused; start the server, or mount its disk"
 	SilenceTimeout    = "requests time out or find no route; check its machine, the network and the firewall"
@@ -92,7 +91,7 @@ type SilentServer interface {
 	GetWhySilent() string
 }
 
-// SilenceOf returns the code for the silence of a server, also if the status comes from a release that sends none.
+// SilenceOf returns the code for the silence of a server. Without one, it derives the code from the sentence.
 func SilenceOf(s SilentServer) pb.Link_Reason {
 	if code := s.GetSilence(); code != pb.Link_NONE {
 		return code

@@ -36,7 +36,6 @@ func TestReasonOf(t *testing.T) {
 	}
 }
 
-// The sentences are spelled out, because they are what release 0.7 sends.
 func TestSentencesCountOnlyWithoutACode(t *testing.T) {
 	for why, want := range map[string]pb.Link_Reason{
 		"": pb.Link_OTHER,

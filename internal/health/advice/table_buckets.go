@@ -34,7 +34,7 @@ var (
 	})
 	NamesInTwoForms = define(Kind{
 		code: "names-in-two-forms", severity: note, topic: topicBuckets, page: "reference/s3-differences.md#names-that-begin-with-a-slash",
-		cause:  "A bucket that drops leading slashes has some object names with a leading slash, and some without. Release 0.7 may have stored one application's objects in both forms.",
+		cause:  "A bucket that drops leading slashes has some object names with a leading slash, and some without. One application's objects may be stored in both forms.",
 		remedy: "If an application lists the prefix `/`, rename its objects, and make it list without a prefix.",
 	})
 	FeedReaderBehind = define(Kind{

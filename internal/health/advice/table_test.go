@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 func TestRowsAreComplete(t *testing.T) {
@@ -93,8 +91,5 @@ func TestStepsSurviveTheWire(t *testing.T) {
 	f := NoLeader.New("", "what", steps...)
 	if got := StepsOf(f); !reflect.DeepEqual(got, steps) || f.Next != "a; b (see p); c; d (THIS CAN LOSE DATA): `ashlar rebuild`" {
 		t.Errorf("got %+v and %q", got, f.Next)
-	}
-	if old := (Place{}).Complete(&pb.Finding{Next: "start it"}); old.Next != "start it" || len(old.Steps) != 1 {
-		t.Errorf("the finding of an earlier release became %v", old)
 	}
 }

@@ -48,11 +48,7 @@ func (q Query) pages(ctx context.Context, c Asker, blocks bool) Pages {
 	return func(after []byte) (*pb.DamagedAnswer, error) {
 		response := &pb.DamagedAnswer{}
 		request := &pb.DamagedRequest{After: after, Blocks: blocks, Unreachable: q.Unreachable, Without: q.Without}
-		err := c.Ask(ctx, protocol.PathDamaged, request, response)
-		if err == nil && !response.GetKnowsOptions() && (blocks || q.Unreachable || len(q.Without) > 0) {
-			err = protocol.Errorf(protocol.Unsupported, "the metaservers are too old to report which blocks cannot be read; upgrade them")
-		}
-		return response, err
+		return response, c.Ask(ctx, protocol.PathDamaged, request, response)
 	}
 }
 

@@ -3,7 +3,7 @@
 // is in docs/internals/reads.md, and package metaserver/replica applies it.
 //
 // A refused write is Unavailable, with a fixed beginning of its detail. It is no kind of its own, because clients of
-// earlier releases would take an unknown kind as proof that none of their attempts has taken effect.
+// release 0.9 would take an unknown kind as proof that none of their attempts has taken effect.
 package readonly
 
 import (

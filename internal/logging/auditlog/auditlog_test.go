@@ -3,20 +3,19 @@ package auditlog
 import (
 	"testing"
 
-	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-func TestOlderMetaserver(t *testing.T) {
-	row := func(name string, at int64) *pb.AuditRow {
-		return &pb.AuditRow{Bucket: "docs", AtUnixMs: at, Objects: []*pb.AuditObject{{Name: name}}, Actor: &pb.Actor{Parent: "user/ann"}}
-	}
-	resp := &pb.AuditAnswer{Rows: []*pb.AuditRow{row("a/1", 1), row("a/2", 5), row("b/1", 5)}}
-	err := FinishFiltering(&pb.AuditRequest{Bucket: "docs", Prefix: "a/", FromUnixMs: 2, Who: "user/ann"}, resp)
-	if err != nil || len(resp.Rows) != 1 || resp.Rows[0].Objects[0].Name != "a/2" {
-		t.Errorf("the rows are %v: %v", resp.Rows, err)
-	}
-	if err := FinishFiltering(&pb.AuditRequest{Who: "laptop"}, resp); protocol.KindOf(err) != protocol.Unsupported {
-		t.Errorf("a search for the name of a key: %v", err)
+func TestRowMustMatchAllFilters(t *testing.T) {
+	q := &pb.AuditRequest{Bucket: "docs", Prefix: "a/", FromUnixMs: 2, Who: "user/ann"}
+	for _, c := range []struct {
+		name string
+		at   int64
+		want bool
+	}{{"a/1", 1, false}, {"a/2", 5, true}, {"b/1", 5, false}} {
+		row := &pb.AuditRow{Bucket: "docs", AtUnixMs: c.at, Objects: []*pb.AuditObject{{Name: c.name}}, Actor: &pb.Actor{Parent: "user/ann"}}
+		if got := Matches(q, row); got != c.want {
+			t.Errorf("%s at %d matches: %t", c.name, c.at, got)
+		}
 	}
 }

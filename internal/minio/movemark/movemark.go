@@ -1,5 +1,5 @@
 // Package movemark is what the metaservers know of a move from MinIO (package moving): which buckets are still moving,
-// and which requests come from the one server that can see MinIO's files. It uses only what feature level 3 stores.
+// and which requests come from the one server that can see MinIO's files.
 package movemark
 
 import (
@@ -27,7 +27,7 @@ func Address() []byte { return make([]byte, 4) }
 func IsImport(e *pb.FeedEvent) bool { return bytes.Equal(e.GetFrom(), Address()) }
 
 // Sender says who has marked a request. The mark is the first byte in the place of a gateway's delegation, and follows the
-// format numbers of access.Delegation and exportaccess. Earlier releases refuse it.
+// format numbers of access.Delegation and exportaccess.
 type Sender byte
 
 const (

@@ -1,11 +1,13 @@
 package moving
 
-//lint:file-ignore SA1019 Only WrapConn shows a test the order of requests.
-
 import (
 	"bytes"
 	"context"
-	"net"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -163,20 +165,20 @@ func (b *bed) list(bucket, prefix string) (names []string) {
 
 func (b *bed) listMarks() []string { return b.list(protocol.GatewayBucket, markPrefix) }
 
-type recordedConn struct {
-	net.Conn
-	sent *wait.List[byte]
-}
-
-func (c recordedConn) Write(p []byte) (int, error) {
-	c.sent.Add(p...)
-	return c.Conn.Write(p)
-}
-
 // recordRequests returns a function that finds a text in what the move sends from now on.
 func (b *bed) recordRequests() (findSent func(text string) int) {
 	var sent wait.List[byte]
-	c := b.cluster.Open(client.Config{WrapConn: func(conn net.Conn) net.Conn { return recordedConn{conn, &sent} }})
+	proxy := httptest.NewServer(&httputil.ReverseProxy{
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.SetURL(&url.URL{Scheme: "http", Host: b.cluster.Endpoints()[0]})
+			body, _ := io.ReadAll(r.In.Body) // The metaserver refuses a part of a body.
+			sent.Add(body...)
+			r.Out.Body = io.NopCloser(bytes.NewReader(body))
+		},
+		ErrorHandler: func(http.ResponseWriter, *http.Request, error) {}, // the client has gone
+	})
+	b.Cleanup(proxy.Close)
+	c := b.cluster.Open(client.Config{Endpoints: []string{proxy.Listener.Addr().String()}})
 	b.move.client, b.move.fence.client = c, c
 	return func(text string) int { return bytes.Index(sent.Items(), []byte(text)) }
 }

@@ -172,12 +172,3 @@ func TestLateImportBringsNoDeletedVersionBack(t *testing.T) {
 		t.Error("the late import has succeeded")
 	}
 }
-
-// An earlier release, which refuses such marks, might still open the store.
-func TestNoMarkDeletesWhileTheFeatureLevelIsUnknown(t *testing.T) {
-	b := newVersionedBed(t, "versioned")
-	b.must(b.move.Client().Close())
-	if done := b.delete("versioned", "a", ""); done != nil {
-		t.Errorf("got %+v", done)
-	}
-}

@@ -1,5 +1,5 @@
 // Package clientaddress lets a console or a gateway tell the metaservers its client's address, for the audit log. It is for
-// requests without a delegation, which has the address among its facts. Earlier releases ignore the header.
+// requests without a delegation, which has the address among its facts.
 package clientaddress
 
 import (

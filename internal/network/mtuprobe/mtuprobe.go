@@ -33,7 +33,7 @@ const (
 // Padding is the value of Header.
 var Padding = strings.Repeat("0", Size)
 
-// Pad adds Size bytes to a request and to its response. Servers up to release 0.6 do not pad the response.
+// Pad adds Size bytes to a request and to its response.
 func Pad(req *fasthttp.Request) { req.Header.Set(Header, Padding) }
 
 // Send sends a padded request on a connection to an rpc.Server, and waits for any response, also a refusal, until ctx

@@ -4,8 +4,7 @@
 // /a//b for a/b. Here, /a//b is the long name, and a/b the short one.
 //
 // The first gateway that serves a long name records its own rule for the bucket, and all gateways then follow the
-// record, whatever their flags are. The record is an empty object in protocol.GatewayBucket, which earlier releases
-// ignore, so it needs no feature level.
+// record, whatever their flags are. The record is an empty object in protocol.GatewayBucket, so it needs no feature level.
 package slashes
 
 import (
