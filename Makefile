@@ -142,7 +142,7 @@ lint: ## formatting, vet, staticcheck and actionlint
 fmt: ## format every Go file
 	$(GO) run $(GOFUMPT) -w $$(git ls-files '*.go' | grep -v -e '\.pb\.go$$' -e '/testdata/')
 
-api: ## the exported names of all importable packages against those of released versions
+api: ## the exported names of the SDK's supported packages against those of the last release
 	GOBIN=$(BIN) $(GO) install $(APIDIFF)
 	$(GO) test -count=1 -v -timeout 0 -run TestExportedNames ./integration/released -apidiff $(BIN)/apidiff
 

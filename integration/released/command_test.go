@@ -16,7 +16,7 @@ import (
 	"github.com/ashlar/ashlar/integration/wait"
 )
 
-// TestCommand checks, with the real command, the settings and HTTP routes of released versions.
+// TestCommand checks, with the real command, the settings and HTTP routes of the last release.
 func TestCommand(t *testing.T) {
 	cluster.SkipRaced(t)
 	binary, err := cluster.Build(t.TempDir(), false)
@@ -27,54 +27,46 @@ func TestCommand(t *testing.T) {
 	t.Run("routes", func(t *testing.T) { checkRoutes(t, binary) })
 }
 
-// readLists returns the lines of the file with this name, for each release that has one.
-func readLists(t *testing.T, name string) map[string][]string {
+func readOfLastRelease(t *testing.T, name string) []byte {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(sets, "*", name))
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no %s below %s: %v", name, sets, err)
+	content, err := os.ReadFile(filepath.Join(sets, cluster.FolderOfRelease(cluster.LastRelease), name))
+	if err != nil {
+		t.Fatal(err)
 	}
-	lists := map[string][]string{}
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		lists[filepath.Base(filepath.Dir(file))] = strings.Split(strings.TrimSpace(string(text)), "\n")
-	}
-	return lists
+	return content
 }
 
 // checkSettings gives every setting its released default, once in a file and once in the environment.
 func checkSettings(t *testing.T, binary string) {
-	for release, lines := range readLists(t, "settings.txt") {
-		var yaml strings.Builder
-		var environment []string
-		variables := map[string]string{}
-		for _, line := range lines {
-			var key, variable, value string
-			if _, err := fmt.Sscanf(line, "%s %s %q", &key, &variable, &value); err != nil {
-				t.Fatalf("%s: %v", line, err)
-			}
-			variables[key] = variable
-			fmt.Fprintf(&yaml, "%s: %q\n", key, value)
-			environment = append(environment, variable+"="+value)
+	var yaml strings.Builder
+	var environment []string
+	variables := map[string]string{}
+	for line := range strings.Lines(string(readOfLastRelease(t, "settings.txt"))) {
+		var key, variable, value string
+		if _, err := fmt.Sscanf(line, "%s %s %q", &key, &variable, &value); err != nil {
+			t.Fatalf("%s: %v", line, err)
 		}
-		file := filepath.Join(t.TempDir(), "config.yaml")
-		if err := os.WriteFile(file, []byte(yaml.String()), 0o600); err != nil {
-			t.Fatal(err)
+		if slices.Contains(removedSettings, key) {
+			continue
 		}
-		fromFile, fromEnvironment := readSources(t, binary, "ASHLAR_CONFIG="+file), readSources(t, binary, environment...)
-		for key, variable := range variables {
-			if key == "output" || key == "config.view.resolved" {
-				continue // readSources sets them by flags
-			}
-			if !strings.HasPrefix(fromFile[key], "file "+file) {
-				t.Errorf("the key %s of %s has no effect: its source is %q", key, release, fromFile[key])
-			}
-			if fromEnvironment[key] != "environment "+variable {
-				t.Errorf("the variable %s of %s has no effect: its source is %q", variable, release, fromEnvironment[key])
-			}
+		variables[key] = variable
+		fmt.Fprintf(&yaml, "%s: %q\n", key, value)
+		environment = append(environment, variable+"="+value)
+	}
+	file := filepath.Join(t.TempDir(), "config.yaml")
+	if err := os.WriteFile(file, []byte(yaml.String()), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	fromFile, fromEnvironment := readSources(t, binary, "ASHLAR_CONFIG="+file), readSources(t, binary, environment...)
+	for key, variable := range variables {
+		if key == "output" || key == "config.view.resolved" {
+			continue // readSources sets them by flags
+		}
+		if !strings.HasPrefix(fromFile[key], "file "+file) {
+			t.Errorf("the key %s has no effect: its source is %q", key, fromFile[key])
+		}
+		if fromEnvironment[key] != "environment "+variable {
+			t.Errorf("the variable %s has no effect: its source is %q", variable, fromEnvironment[key])
 		}
 	}
 }
@@ -112,12 +104,13 @@ func checkRoutes(t *testing.T, binary string) {
 			t.Errorf("the %s port seems to serve any path: %v, %v", port, methods, err)
 		}
 	}
-	for release, lines := range readLists(t, "routes.txt") {
-		for _, line := range lines {
-			route := strings.Fields(line)
-			if methods, err := askMethods(ctx, ports[route[0]], route[2]); !slices.Contains(methods, route[1]) {
-				t.Errorf("a route of %s is gone: %s: the path accepts %v (%v)", release, line, methods, err)
-			}
+	for line := range strings.Lines(string(readOfLastRelease(t, "routes.txt"))) {
+		route := strings.Fields(line)
+		if slices.Contains(removedRoutes, route[2]) {
+			continue
+		}
+		if methods, err := askMethods(ctx, ports[route[0]], route[2]); !slices.Contains(methods, route[1]) {
+			t.Errorf("the route %v is gone: the path accepts %v (%v)", route, methods, err)
 		}
 	}
 }

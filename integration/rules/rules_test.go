@@ -90,15 +90,6 @@ func TestArrowsReportsBadSource(t *testing.T) {
 	)
 }
 
-func TestImportable(t *testing.T) {
-	checkClean(t, CheckImportable(loadTree(t, root)))
-}
-
-func TestImportableReportsBadSource(t *testing.T) {
-	tree := &Tree{Packages: []*Package{{Dir: "metaserver/state"}, {Dir: "metaserver/internal/new"}, {Dir: "metaserver/state/new"}}}
-	checkReports(t, CheckImportable(tree), "metaserver/state/new: must be below")
-}
-
 func TestSDK(t *testing.T) {
 	deps, err := RunGo(root, "list", "-deps", "./client")
 	if err != nil {

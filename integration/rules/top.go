@@ -8,7 +8,7 @@ import (
 // topEntries are the folders and files that belong at the top of the tree.
 var topEntries = []string{
 	".ci", ".dockerignore", ".gitattributes", ".github", ".gitignore",
-	"CONTRIBUTING.md", "Dockerfile", "LICENSE", "Makefile", "README.md", "go.mod", "go.sum",
+	"CHANGELOG.md", "CONTRIBUTING.md", "Dockerfile", "LICENSE", "Makefile", "README.md", "go.mod", "go.sum",
 	"blockserver", "client", "cmd", "deploy", "docs", "integration", "internal", "metaserver", "protocol",
 }
 
