@@ -31,7 +31,6 @@ const IN_HEADING = 1.5;
 const IN_PATH = 0.5;
 // The weights of the parts of the navigation. Guides have 1.
 const PARTS = { Reference: 0.6, Commands: 0.5, "The Ashlar manual": 0.4, Internals: 0.3 };
-const UPGRADE_NOTES = "/upgrade/#from-";
 
 // stem removes the common English endings, so that "deleted" finds "deleting".
 function stem(word) {
@@ -69,7 +68,7 @@ function buildIndex(items) {
     }
     const heading = new Set(title.map(({ term }) => term));
     const path = new Set(findWords(blankMarkup(item.path.slice(1).join(" "))).map(({ term }) => term));
-    const weight = item.location.includes(UPGRADE_NOTES) ? PARTS.Commands : (PARTS[item.path[0]] ?? 1);
+    const weight = PARTS[item.path[0]] ?? 1;
     return { id, title, text, counts, heading, path, weight };
   });
   averageLength = sections.reduce((sum, section) => sum + section.text.length, 0) / sections.length;

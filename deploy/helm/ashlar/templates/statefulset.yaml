@@ -151,7 +151,6 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: PEERS
               valueFrom: {configMapKeyRef: {name: {{ $name }}, key: peers}}
-            # These two are no flags, because earlier releases would refuse them.
             - {name: ASHLAR_SERVER_STOP_WAIT, value: {{ $stopWait }}s}
             {{- $service := printf "%s.%s" $name .Release.Namespace }}
             - name: ASHLAR_SERVER_HTTPS_HOSTS
@@ -186,16 +185,15 @@ spec:
             terminationGracePeriodSeconds: {{ add 30 $stopDelay }}
           {{- end }}
           # A pod is ready if it can serve. Only where servers do not delay their stop, it also needs its copies and its
-          # vote, so that the disruption budget holds back evictions. That includes release 0.6, which reads only the first header.
+          # vote, so that the disruption budget holds back evictions.
           readinessProbe:
             httpGet:
               path: /minio/health/ready
               port: s3
+              {{- if not $stopWait }}
               httpHeaders:
                 - {name: X-Ashlar-Check, value: redundancy}
-                {{- if $stopWait }}
-                - {name: X-Ashlar-Check, value: read}
-                {{- end }}
+              {{- end }}
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 3
