@@ -2,12 +2,9 @@
 
 package integration_test
 
-//lint:file-ignore SA1019 Only WrapConn lets a test see which sockets a client opens.
-
 import (
 	"bytes"
 	"io"
-	"net"
 	"sync"
 	"testing"
 
@@ -19,6 +16,8 @@ import (
 	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/internal/security/securerandom"
 	"github.com/ashlar/ashlar/metaserver"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // TestDirectCalls: blocks that compress, and blocks that do not, reach a node in the same process without a socket. Another client
@@ -49,11 +48,9 @@ func TestDirectCalls(t *testing.T) {
 		_, err := far.PutBlock(t.Context(), []byte("a block"))
 		return err == nil
 	})
-	var used sync.Map
-	near := open(client.Config{Direct: table, WrapConn: func(conn net.Conn) net.Conn {
-		used.Store(conn.RemoteAddr().String(), true)
-		return conn
-	}})
+	seen := &watchedNode{Node: table.Find(node.Addr())}
+	table.Add(node.Addr(), seen)
+	near := open(client.Config{Direct: table})
 	defer near.Close()
 	content := append(securerandom.Bytes(1<<20), bytes.Repeat([]byte("text "), 100_000)...)
 	if _, err := near.Put(t.Context(), "bucket", "name", bytes.NewReader(content)); err != nil {
@@ -69,7 +66,36 @@ func TestDirectCalls(t *testing.T) {
 		}
 		_ = r.Close()
 	}
-	if _, dialed := used.Load(node.Addr()); dialed {
-		t.Error("the client has used a socket to the node in its process")
+	putBytes := 0
+	for hash, size := range seen.stored.Range {
+		putBytes += size.(int)
+		if _, wasRead := seen.read.Load(hash); !wasRead {
+			t.Errorf("the client has read the block %s through a socket", hash)
+		}
 	}
+	if putBytes != len(content) {
+		t.Errorf("the client has stored %d of %d bytes without a socket", putBytes, len(content))
+	}
+}
+
+// watchedNode notes the blocks of the direct calls that succeed.
+type watchedNode struct {
+	inprocess.Node
+	stored, read sync.Map
+}
+
+func (n *watchedNode) Put(from inprocess.Caller, b inprocess.Block) (*pb.Ack, error) {
+	ack, err := n.Node.Put(from, b)
+	if err == nil {
+		n.stored.Store(b.Hash, b.PlainSize)
+	}
+	return ack, err
+}
+
+func (n *watchedNode) Get(from inprocess.Caller, h protocol.Hash, dst []byte) ([]byte, error) {
+	body, err := n.Node.Get(from, h, dst)
+	if err == nil {
+		n.read.Store(h, true)
+	}
+	return body, err
 }

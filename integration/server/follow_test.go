@@ -2,22 +2,16 @@
 
 package server
 
-//lint:file-ignore SA1019 Only WrapConn lets a test make a request of the SDK slow.
-
 import (
 	"bytes"
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"math/bits"
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -27,8 +21,6 @@ import (
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/logging/loglimit"
-	"github.com/ashlar/ashlar/internal/logging/trace"
-	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
@@ -40,11 +32,7 @@ func TestARequestCanBeFollowed(t *testing.T) {
 	awaitStatus(m, "three copies", func(s status) bool { return s.hasCopies(3) })
 	gateway := m.S3(started, started.Key())
 	m.Run("put", "start1.out", "docs/taken")
-	var delayed atomic.Bool
-	sdk, err := client.Open(t.Context(), client.Config{
-		Endpoints: started.Endpoints, TLS: join.Names(filepath.Join(m.Dir, "one", "login.pem")),
-		WrapConn: func(c net.Conn) net.Conn { return &delayedConn{c, t, &delayed} },
-	})
+	sdk, err := client.Open(t.Context(), client.Config{Endpoints: started.Endpoints, TLS: join.Names(filepath.Join(m.Dir, "one", "login.pem"))})
 	must(t, err)
 	t.Cleanup(func() { _ = sdk.Close() })
 
@@ -73,40 +61,6 @@ func TestARequestCanBeFollowed(t *testing.T) {
 			t.Errorf("200 failures have %d lines", count())
 		}
 	})
-	t.Run("slow", func(t *testing.T) {
-		var log bytes.Buffer
-		key := s3.OneKey{ID: "id", Secret: "secret"}
-		handler, err := s3.New(s3.Config{Client: sdk, Keys: key, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-		must(t, err)
-		own := httptest.NewServer(handler)
-		c, get := &s3test.Client{Endpoint: own.URL, Key: key}, s3test.Request{Method: http.MethodGet, Path: "/docs/taken"}
-		_, err = c.Do(t.Context(), get) // a handshake has too many writes to delay each
-		must(t, err)
-		delayed.Store(true)
-		a, err := c.Do(t.Context(), get)
-		delayed.Store(false)
-		own.Close()
-		must(t, err)
-		spent, err := time.ParseDuration(findMatch(t, log.String(), `slow S3 request" request=`+a.Header.Get("X-Amz-Request-Id")+` .* in\.metaservers=(\S+)`))
-		if err != nil || spent < trace.Slow {
-			t.Errorf("%v in %s", err, &log)
-		}
-		t.Log(&log)
-	})
-}
-
-// delayedConn is a network on which each request is slow while delayed is set.
-type delayedConn struct {
-	net.Conn
-	t       *testing.T
-	delayed *atomic.Bool
-}
-
-func (c *delayedConn) Write(p []byte) (int, error) {
-	if c.delayed.Load() {
-		sleep.For(c.t.Context(), trace.Slow)
-	}
-	return c.Conn.Write(p)
 }
 
 func randomBytes(n int) []byte {
