@@ -38,7 +38,7 @@ var codedKey = s3.OneKey{ID: "coded", Secret: "only for this test"}
 func TestAnyThreeNodes(t *testing.T) {
 	tier.Need(t, tier.Full)
 	cluster.SkipRaced(t)
-	released := cluster.BuildReleased(t, t.Context(), cluster.SecondRelease)
+	released := cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
 	b := newCodedBed(t, 12)
 	// No piece may be rebuilt while its node is gone.
 	b.runCommand("node", "settings", "--away-after", allChoicesTimeout.String())

@@ -134,7 +134,7 @@ func peakDuring[N int64 | float64](measure func() N, do func()) (peak N) {
 func TestCodedWritesSurviveAtOnce(t *testing.T) {
 	tier.Need(t, tier.Full)
 	cluster.SkipRaced(t)
-	releases := []string{cluster.BuildReleased(t, t.Context(), cluster.SecondRelease), cluster.BuildReleased(t, t.Context(), cluster.ThirdRelease)}
+	released := cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
 	// 2+3 promises more than the cluster's three copies.
 	for _, code := range []protocol.Code{fourTwo, 2<<8 | 3} {
 		t.Run(code.String(), func(t *testing.T) {
@@ -143,10 +143,7 @@ func TestCodedWritesSurviveAtOnce(t *testing.T) {
 			b.startGateway()
 			b.contents["small"] = randomBytes(b.random, smallestPut)
 			b.send(http.MethodPut, "small", nil, b.contents["small"])
-			releasedGateways := map[string]*s3test.Client{}
-			for _, released := range releases {
-				releasedGateways[released] = b.startReleasedGateway(released)
-			}
+			releasedGateway := b.startReleasedGateway(released)
 
 			// The long tail is cut for a stripe, and the short one gets copies.
 			const longTail, shortTail = 1<<20 + 1000, 100_000
@@ -163,9 +160,7 @@ func TestCodedWritesSurviveAtOnce(t *testing.T) {
 				t.Error("that is not what the code and the tails need")
 			}
 			b.checkReads()
-			for released, gateway := range releasedGateways {
-				b.checkReleasedReads(released, gateway)
-			}
+			b.checkReleasedReads(released, releasedGateway)
 		})
 	}
 }
@@ -217,44 +212,27 @@ func (r bodyReplacer) RoundTrip(q *http.Request) (*http.Response, error) {
 	return http.DefaultTransport.RoundTrip(q)
 }
 
-// TestCodedWritesPassBadNodes: a node that hangs, or has an earlier release, costs some stripes and no put.
+// TestCodedWritesPassBadNodes: a node that hangs costs some stripes and no put.
 func TestCodedWritesPassBadNodes(t *testing.T) {
 	tier.Need(t, tier.Full)
 	cluster.SkipRaced(t)
-	released := cluster.BuildReleased(t, t.Context(), cluster.ThirdRelease)
 	b := newWritesBed(t, fourTwo, cluster.Config{Blockservers: fourTwo.Pieces()})
 	bad := b.shuffleNodes()[0]
 	put := func(name string) (s client.Stats) {
 		b.put(codedBucket, name, randomBytes(b.random, 8*codedSize), client.WithBlockSize(codedSize), client.WithStats(&s))
 		return s
 	}
-	wantCopies := func(name string) {
-		t.Helper()
-		if s := put(name); s.BytesCoded != 0 || s.BytesUncoded.Nodes == 0 {
-			t.Errorf("with a %s node: %+v", name, s)
-		}
-	}
-	restartWith := func(program string) {
-		bad.Kill()
-		if err := bad.Upgrade(program); err != nil {
-			t.Fatal(err)
-		}
-		b.awaitReady([]*cluster.Member{bad})
-		b.connect(t, b.ctx, b.c)
-	}
-	// The earlier release comes first, because it cannot decode parity format 2.
-	restartWith(released)
-	wantCopies("released")
-	restartWith(binary)
 	b.awaitParityFormat2()
 	b.connect(t, b.ctx, b.c)
 	wait.Within(t, b.ctx, "stripes", func() bool { return put("before").BytesCoded > 0 })
 	bad.Freeze()
-	wantCopies("frozen")
+	if s := put("frozen"); s.BytesCoded != 0 || s.BytesUncoded.Nodes == 0 {
+		t.Errorf("with a frozen node: %+v", s)
+	}
 	bad.Thaw()
 	wait.Within(t, b.ctx, "stripes again", func() bool { return put("thawed").BytesCoded > 0 })
 
-	// These shards are too small for an index, so only their parity format keeps an older release off the disk.
+	// These shards are too small for an index, so only their parity format raises the disk's format.
 	if marker, err := os.ReadFile(filepath.Join(bad.Data, "data/ashlar-disk.json")); !bytes.Contains(marker, []byte(`"format": 4`)) {
 		t.Errorf("the disk's marker is %s: %v", marker, err)
 	}

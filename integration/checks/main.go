@@ -1,6 +1,6 @@
 // Command checks does the work of the scripts in .ci that is too much for a shell. Run it in the top folder.
 //
-//	checks releases DIR           builds the released commands that DIR lacks
+//	checks releases DIR           builds the released commands that tests run, if DIR lacks them
 //	checks test DIR PACKAGE...    runs the tests of the packages, and writes their logs and times to DIR
 //	checks races DIR              fails if the race detector has written a report to DIR's logs
 //	checks report DIR BUDGETS     prints the costliest packages in DIR's times, and compares all with their budgets
@@ -55,7 +55,7 @@ func run(args []string) error {
 }
 
 func buildReleases(dir string) error {
-	for _, release := range cluster.Releases {
+	for _, release := range cluster.RunReleases {
 		if _, err := os.Stat(filepath.Join(dir, release)); err == nil {
 			continue
 		}

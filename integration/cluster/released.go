@@ -10,37 +10,41 @@ import (
 	"time"
 )
 
-// Old releases that tests use because they lack a feature.
+// Old releases that write the data of tests. None of their servers runs beside today's.
 const (
-	// FirstRelease has no TLS.
-	FirstRelease = "0c14d28"
-	// SecondRelease has no erasure coding, and keeps the S3 settings of buckets outside the log.
+	// SecondRelease, 0.2, has no erasure coding, and keeps the S3 settings of buckets outside the log.
 	SecondRelease = "11bdf3a3"
-	// ThirdRelease has no encryption at rest and no coded writes.
-	ThirdRelease = "206c23f9"
-	// FifthRelease, 0.5, is the oldest that a cluster can go back to. It has no checksums in its log, and only flat exports.
+	// FourthRelease, 0.4, is the last that stores a role which trusts everybody.
+	FourthRelease = "cf7ade5e"
+	// FifthRelease, 0.5, has no checksums in its log, and only flat exports.
 	FifthRelease = "a44fbc3a"
-	// SixthRelease, 0.6, keeps the flags that decide access in each process, and has no relays.
-	SixthRelease = "514f19ef"
-	// SeventhRelease, 0.7, serves no client until a move from MinIO has ended.
+	// SeventhRelease, 0.7, serves no client until a move from MinIO has ended, and drops the leading slash of a name.
 	SeventhRelease = "e68c39f1"
-	// EighthRelease is the last that refuses every repeated CreateBucket.
+	// EighthRelease, 0.8, is the last whose store needs a migration.
 	EighthRelease = "9065105c"
 )
 
 // Releases is the one list of released commits, the oldest first. Package integration/released says how to add one.
-var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, "cf7ade5e", FifthRelease, SixthRelease, SeventhRelease, EighthRelease, "2ccb1170c"}
+var Releases = []string{
+	"0c14d28", SecondRelease, "206c23f9", FourthRelease, FifthRelease, "514f19ef", SeventhRelease, EighthRelease, "2ccb1170c",
+}
 
 // LastRelease is the newest of Releases.
 var LastRelease = Releases[len(Releases)-1]
 
+// RunReleases are the releases whose command some test runs. Of the others, tests open only the stored data.
+var RunReleases = []string{SecondRelease, FourthRelease, FifthRelease, SeventhRelease, EighthRelease, LastRelease}
+
+// folderDigits is how many digits of its commit name the folder of a release.
+const folderDigits = 7
+
 // FolderOfRelease returns the name of a release's folder in integration/testdata/released.
-func FolderOfRelease(released string) string { return released[:len(FirstRelease)] }
+func FolderOfRelease(released string) string { return released[:folderDigits] }
 
 // builtReleases is the environment variable that names a folder of prebuilt binaries, each named after its commit.
 const builtReleases = "ASHLAR_TEST_RELEASES"
 
-// BuildReleased builds the command of a released commit, from the history of this repository. It skips the test if
+// BuildReleased builds the command of one of RunReleases, from the history of this repository. It skips the test if
 // the history lacks the commit.
 func BuildReleased(t *testing.T, ctx context.Context, released string) string {
 	t.Helper()
@@ -67,7 +71,7 @@ func downloadReleasedModules() {
 	const script = `dir=$(mktemp -d); trap 'rm -r "$dir"' EXIT
 for file in go.mod go.sum; do git show "$0:$file" >"$dir/$file"; done
 go -C "$dir" mod download`
-	for _, released := range Releases {
+	for _, released := range RunReleases {
 		_ = exec.CommandContext(ctx, "bash", "-ec", script, released).Run()
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/ashlar/ashlar/integration/cluster"
 )
 
 const (
@@ -117,23 +119,18 @@ func TestChartIngress(t *testing.T) {
 	}
 }
 
-// TestChartWithReleasedValues renders as `helm upgrade --reuse-values` does: the old defaults replace the new ones.
+// TestChartWithReleasedValues renders as `helm upgrade --reuse-values` does: the last release's defaults replace the new ones.
 func TestChartWithReleasedValues(t *testing.T) {
 	k := &kubernetes{t, begin(t), t.TempDir()}
 	mustOutput(t, exec.Command("cp", "-rL", filepath.Join(repository, "deploy/helm/ashlar"), k.dir))
-	files, err := filepath.Glob("../testdata/released/*/values.yaml")
-	if err != nil || len(files) == 0 {
-		t.Fatal("there are no released values: ", err)
-	}
 	const render = "template store ./ashlar --set image.repository=ashlar,secrets.existingSecret=mine"
 	renderBoth := func() string {
 		return k.run("helm", render) + k.run("helm", render+",ingress.enabled=true,s3.url=https://s3.example.com")
 	}
 	want := renderBoth()
-	for _, file := range files {
-		mustOutput(t, exec.Command("cp", file, filepath.Join(k.dir, "ashlar")))
-		if diff := cmp.Diff(want, renderBoth()); diff != "" {
-			t.Errorf("%s: %s", file, diff)
-		}
+	released := filepath.Join("../testdata/released", cluster.FolderOfRelease(cluster.LastRelease), "values.yaml")
+	mustOutput(t, exec.Command("cp", released, filepath.Join(k.dir, "ashlar")))
+	if diff := cmp.Diff(want, renderBoth()); diff != "" {
+		t.Error(diff)
 	}
 }

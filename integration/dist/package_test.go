@@ -82,7 +82,7 @@ func (m *machine) checkConfined(unit, user string) (pid string) {
 	return pid
 }
 
-// TestUnitsOfRoles runs a cluster from the three other units, with the settings of release 0.6. Then it starts them in the worst order.
+// TestUnitsOfRoles runs a cluster from the three other units, set up by hand. Then it starts them in the worst order.
 func TestUnitsOfRoles(t *testing.T) {
 	ctx := begin(t)
 	tier.NeedProgram(t, "dpkg")

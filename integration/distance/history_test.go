@@ -201,7 +201,7 @@ func TestRequestsAreLinearizable(t *testing.T) {
 
 func TestRequestsAreLinearizableDuringAnUpgrade(t *testing.T) {
 	inEachDeployment(t, func(t *testing.T, deploy deployment) {
-		r := startTrial(t, deploy, cluster.BuildReleased(t, t.Context(), cluster.EighthRelease))
+		r := startTrial(t, deploy, cluster.BuildReleased(t, t.Context(), cluster.LastRelease))
 		var releasedLevel int
 		r.awaitStatus("a status", func(s status) bool {
 			releasedLevel = s.FeatureLevel

@@ -3,12 +3,7 @@
 package exports_test
 
 import (
-	"strings"
 	"testing"
-
-	"github.com/ashlar/ashlar/integration/cluster"
-	"github.com/ashlar/ashlar/integration/server"
-	"github.com/ashlar/ashlar/integration/tier"
 )
 
 func TestMistakesInARestore(t *testing.T) {
@@ -34,22 +29,4 @@ func TestMistakesInARestore(t *testing.T) {
 	s.run("cp -r usb/site copy; mkdir copy/lost+found; find copy -type d -exec touch {}/.DS_Store ';'")
 	s.run("find copy -exec touch -d 2001-01-01 {} +; ashlar export verify copy")
 	s.checkRestore("copy")
-}
-
-// TestKeysBeforeAnUpgrade checks that the audit log gets no row that a failback would take for a replication.
-func TestKeysBeforeAnUpgrade(t *testing.T) {
-	tier.Need(t, tier.Full)
-	cluster.SkipRaced(t)
-	m, folder := server.NewMachine(t, cluster.BuildReleased(t, t.Context(), "cf7ade5e"), nil), t.TempDir()
-	m.Start("data")
-	m.Run("bucket", "create", "photos")
-	m.Run("key", "create", "--allow", "read:photos")
-	m.SetBinary(binary)
-	out, err := m.Try("export", folder, "--keys", "--allow-unencrypted")
-	if err == nil || !strings.Contains(out+err.Error(), "--keys needs feature level 5") || !strings.Contains(out, "photos") {
-		t.Errorf("the export should copy the bucket, and refuse the keys: %s%v", out, err)
-	}
-	if log := m.Run("audit"); !strings.Contains(log, "key-created") || strings.Contains(log, "key-exported") {
-		t.Errorf("the audit log is:\n%s", log)
-	}
 }

@@ -11,10 +11,9 @@ import (
 	"github.com/ashlar/ashlar/integration/cluster"
 )
 
-func TestMoveThatAnEarlierReleaseBegan(t *testing.T) {
+func TestMoveThatTheSeventhReleaseBegan(t *testing.T) {
 	w := newSmallWorld(t, 1, "a", "b", "c", "d")
-	released := cluster.BuildReleased(t, t.Context(), cluster.SeventhRelease)
-	w.SetBinary(released)
+	w.SetBinary(cluster.BuildReleased(t, t.Context(), cluster.SeventhRelease))
 	w.killServerAt("openat", w.find("files/d/*/part.1")...)
 
 	w.SetBinary(ashlar)
@@ -24,21 +23,15 @@ func TestMoveThatAnEarlierReleaseBegan(t *testing.T) {
 	w.expectStatus(http.StatusNoContent, "DELETE /files/a", "DELETE /files/d")
 	changed := w.observe(w.endpoint)
 	w.Stop()
-	w.SetBinary(released)
-	w.refused("newer release") // It would bring the deleted objects back.
 
-	w.SetBinary(ashlar)
 	w.start(w.minio.Folders...)
 	w.Run("minio", "move", "resume")
 	w.awaitState(ended)
 	w.expectStatus(http.StatusNotFound, "GET /files/a", "GET /files/d")
-	w.Stop()
-	w.SetBinary(released)
-	w.start(w.minio.Folders...)
 	w.expectEqual(w.observe(w.endpoint), changed)
 }
 
-func TestFreeingThatAnEarlierReleaseBegan(t *testing.T) {
+func TestFreeingThatTheSeventhReleaseBegan(t *testing.T) {
 	w := newFullWorld(t, fullVolume(2))
 	w.SetBinary(cluster.BuildReleased(t, t.Context(), cluster.SeventhRelease))
 	w.choose("free", w.refused("not enough free space"))
@@ -51,7 +44,7 @@ func TestFreeingThatAnEarlierReleaseBegan(t *testing.T) {
 	w.expectAllFreed()
 }
 
-func TestFreeingThatThePreviousReleaseBegan(t *testing.T) {
+func TestFreeingThatTheEighthReleaseBegan(t *testing.T) {
 	t.Run("on the way", func(t *testing.T) {
 		w := newFullWorld(t, fullVolume(1))
 		w.SetBinary(cluster.BuildReleased(t, t.Context(), cluster.EighthRelease))

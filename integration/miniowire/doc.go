@@ -6,5 +6,5 @@
 // A second test replays what MinIO's SDKs for Go, Python, JavaScript and Java send, and compares the response and the
 // effect of each request. It needs no SDK: testdata/recorders/renew.sh renews its recordings.
 //
-// A third takes earlier releases as the oracle: an upgraded store must respond as one that was not upgraded.
+// A third takes the last release as the oracle: an upgraded store must respond as one that was not upgraded.
 package miniowire

@@ -3,10 +3,8 @@
 package miniowire
 
 import (
-	"encoding/xml"
 	"fmt"
 	"net/http"
-	"net/url"
 	"os"
 	"regexp"
 	"slices"
@@ -17,113 +15,53 @@ import (
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/server"
 	"github.com/ashlar/ashlar/integration/tier"
-	"github.com/ashlar/ashlar/internal/s3/slashes"
 )
 
-// correction is a wrong result of a release that upgrade.md lists, by the bold words with which its note begins.
+// correction is a wrong result of the last release, with the words by which the changelog names it.
 type correction struct {
-	// release is the last one with the wrong result.
-	release  string
 	note     string
 	isInMode func(role string) bool
-	explains func(r request, old, now response, sendToOld func(request) response) bool
+	explains func(r request, old, now response) bool
 }
 
-var corrections = []correction{
-	{
-		release: cluster.EighthRelease, note: "A repeated `CreateBucket`", isInMode: func(role string) bool { return role == "server" },
-		explains: func(r request, old, now response, _ func(request) response) bool {
-			return r.target == "/$BUCKET" && old.meaning() == "BucketAlreadyOwnedByYou" && now.status == http.StatusOK
-		},
-	},
-	{
-		release: cluster.SeventhRelease, note: "A body that is not the operation's document", isInMode: func(string) bool { return true },
-		explains: func(r request, _, now response, _ func(request) response) bool {
-			return r.body == notXML && now.meaning() == "MalformedXML"
-		},
-	},
-	{
-		release: cluster.SeventhRelease, note: slashPrefix, isInMode: func(role string) bool { return role == "minio" },
-		explains: func(r request, old, now response, sendToOld func(request) response) bool {
-			_, rawQuery, _ := strings.Cut(r.target, "?")
-			query, _ := url.ParseQuery(rawQuery)
-			prefix := query.Get("prefix")
-			wasEmpty := !strings.Contains(old.body, "<Key>") && !strings.Contains(old.body, "<CommonPrefixes>")
-			if strings.Trim(prefix, "/") == "" {
-				return prefix != "" && wasEmpty && now.meaning() == "InvalidArgument"
-			}
-			var listed document
-			if !slashes.IsLong(prefix) || !wasEmpty || xml.Unmarshal([]byte(now.body), &listed) != nil {
-				return false
-			}
-			// It must have what the old release lists under the short prefix.
-			query.Set("prefix", slashes.Shorten(prefix))
-			want := sendToOld(call("GET", "/$BUCKET?"+query.Encode()).signed(headerV4))
-			var stored document
-			if xml.Unmarshal([]byte(want.body), &stored) != nil {
-				return false
-			}
-			return slices.Equal(listed.namesAfter(prefix), stored.namesAfter(slashes.Shorten(prefix))) && now.status == http.StatusOK
-		},
-	},
-}
+// corrections begins empty after each release.
+var corrections []correction
 
-func (d document) namesAfter(prefix string) (names []string) {
-	for _, e := range slices.Concat(d.Contents, d.Version, d.CommonPrefixes) {
-		names = append(names, strings.TrimPrefix(e.Key+e.Prefix, prefix))
-	}
-	return names
-}
-
-func TestManualListsCorrections(t *testing.T) {
-	page, err := os.ReadFile("../../docs/operate/upgrade.md")
+func TestChangelogListsCorrections(t *testing.T) {
+	page, err := os.ReadFile("../../CHANGELOG.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	versions := map[string]string{cluster.SeventhRelease: "0.7", cluster.EighthRelease: "0.8"}
 	for _, c := range corrections {
-		_, notes, _ := strings.Cut(string(page), "\n### From "+versions[c.release]+" ")
-		notes, _, _ = strings.Cut(notes, "\n#")
-		if !strings.Contains(notes, "- **"+c.note) {
-			t.Errorf("the upgrade notes from %s lack %q", versions[c.release], c.note)
+		if !strings.Contains(string(page), c.note) {
+			t.Errorf("the changelog lacks %q", c.note)
 		}
 	}
 }
 
-// TestUpgradeKeepsResults takes a release as the oracle. Two stores of it get the same histories, and one is upgraded in
-// the middle of them. What succeeds at the other must then give the same result, or be one of the corrections.
+// TestUpgradeKeepsResults takes the last release as the oracle. Two stores of it get the same histories, and one is upgraded
+// in the middle of them. What succeeds at the other must then give the same result, or be one of the corrections.
 func TestUpgradeKeepsResults(t *testing.T) {
 	tier.Need(t, tier.Full)
-	for _, release := range []string{cluster.SixthRelease, cluster.SeventhRelease, cluster.LastRelease} {
-		for _, role := range []string{"server", "minio"} {
-			t.Run(release+"/"+role, func(t *testing.T) { compareWithRelease(t, release, role) })
-		}
+	for _, role := range []string{"server", "minio"} {
+		t.Run(role, func(t *testing.T) { compareWithRelease(t, role) })
 	}
 }
 
-func compareWithRelease(t *testing.T, release, role string) {
+func compareWithRelease(t *testing.T, role string) {
 	random := teller{chance.New(t)}
 	o := &oracle{t: t, seen: map[string]int{}}
 	var histories []*history
 	for range tier.Pick(0, 8, 80) {
-		histories = append(histories, random.tellOfApplications())
-		// A bucket of 0.6 with both a and /a cannot be told from one that 0.7 has split, as upgrade.md says.
-		if release != cluster.SixthRelease || role == "server" {
-			histories = append(histories, random.tellOfAnyNames())
-		}
+		histories = append(histories, random.tellOfApplications(), random.tellOfAnyNames())
 	}
-	if release != cluster.SixthRelease {
-		for _, s := range random.tellAll() {
-			histories = append(histories, random.cut(s.steps, random.IntN(len(s.steps))))
-		}
-	}
-	if release == cluster.SeventhRelease {
-		histories = append(histories, random.cut([]request{withXML("PUT", "/$BUCKET?tagging", notXML)}, 0))
+	for _, s := range random.tellAll() {
+		histories = append(histories, random.cut(s.steps, random.IntN(len(s.steps))))
 	}
 	histories = append(histories, random.cut([]request{call("PUT", "/$BUCKET")}, 0))
-	o.corrections = slices.DeleteFunc(slices.Clone(corrections), func(c correction) bool { return c.release != release || !c.isInMode(role) })
+	o.corrections = slices.DeleteFunc(slices.Clone(corrections), func(c correction) bool { return !c.isInMode(role) })
 
-	binary := cluster.BuildReleased(t, t.Context(), release)
+	binary := cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
 	upgraded := server.NewMachine(t, binary, nil)
 	oldAddress, address := startRole(server.NewMachine(t, binary, nil), role), startRole(upgraded, role)
 	for i, h := range histories {
@@ -171,8 +109,7 @@ func (o *oracle) play(h *history, steps []request) {
 		old, now := h.old.send(o.t, r), h.upgraded.send(o.t, r)
 		isRead := r.method == http.MethodGet || r.method == http.MethodHead
 		isMissing := old.status == http.StatusNotFound && isRead
-		sendToOld := func(r request) response { return h.old.send(o.t, r) }
-		explains := func(c correction) bool { return c.explains(r, old, now, sendToOld) }
+		explains := func(c correction) bool { return c.explains(r, old, now) }
 		isRefused := old.status >= http.StatusBadRequest && !isMissing
 		if isRefused && !slices.ContainsFunc(o.corrections, explains) {
 			if now.status < http.StatusBadRequest && !isRead {
@@ -210,13 +147,13 @@ func isSameResult(old, now response) bool {
 	return ofStore.ReplaceAllString(old.body, "") == ofStore.ReplaceAllString(now.body, "")
 }
 
-// TestDoctorMergesSplitFolders goes from 0.6 through 0.7, and then runs what doctor prints.
+// TestDoctorMergesSplitFolders lets 0.5 and 0.7 store names with leading slashes, each in its way, and then runs what doctor prints.
 func TestDoctorMergesSplitFolders(t *testing.T) {
 	tier.Need(t, tier.Full)
 	folders := []string{"/laptop/", "//desktop/", "/home//phone/"}
 	m, s := server.NewMachine(t, ashlar, nil), store{bucket: "backups"}
 	send := func(r request) response { return s.send(t, r.signed(headerV4)) }
-	for i, release := range []string{cluster.SixthRelease, cluster.SeventhRelease} {
+	for i, release := range []string{cluster.FifthRelease, cluster.SeventhRelease} {
 		m.SetBinary(cluster.BuildReleased(t, t.Context(), release))
 		s.address = startRole(m, "minio")
 		send(call("PUT", "/$BUCKET"))

@@ -115,6 +115,9 @@ func (*separateRoles) prepareStore(s *Site) error {
 // configure fills in the placeholders of the printed line.
 func (d *separateRoles) configure(s *Site, h *Host) error {
 	line := d.findLine(string(h.program))
+	if line == nil {
+		return fmt.Errorf("the invitation has no line for `ashlar %s`: %s", h.program, d.invitation)
+	}
 	h.Args = nil
 	for i, word := range line {
 		switch {
@@ -129,30 +132,11 @@ func (d *separateRoles) configure(s *Site, h *Host) error {
 			h.Args = append(h.Args, word)
 		}
 	}
-	switch {
-	case h.program == gateway:
+	if h.program == gateway {
 		// A cache would hide lost blocks.
 		h.setFlags("--cache", "0", "--allow-http")
-		if line == nil {
-			return logInGateway(s, h)
-		}
-	case line == nil:
-		return fmt.Errorf("the invitation has no line for `ashlar %s`: %s", h.program, d.invitation)
-	case s.cfg.Previous != "":
-		// The lines of release 0.6 lack --require-keys.
-		return h.useShippedSettings()
 	}
 	return nil
-}
-
-// logInGateway is for release 0.6, whose gateway takes no token.
-func logInGateway(s *Site, h *Host) error {
-	keyFile := filepath.Join(h.Dir, "gateway.key")
-	if _, err := s.Command("key", "create", "--allow", "gateway", "--save", keyFile); err != nil {
-		return err
-	}
-	h.setFlags("--listen", ":"+s3Port, "--use-key", keyFile)
-	return s.logInAsClient(h)
 }
 
 func (d *separateRoles) admit(s *Site, h *Host) error {

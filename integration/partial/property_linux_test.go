@@ -65,7 +65,7 @@ func (r series) run(owner *testing.T) (report []string) {
 			if s == nil {
 				cfg := Config{Layout: r.layout, Binary: ashlar, Limit: *limit}
 				if sc.change == &Upgrade {
-					cfg.Previous = cluster.BuildReleased(t, t.Context(), cluster.SixthRelease)
+					cfg.Previous = cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
 				}
 				if !r.needsHangs() {
 					cfg.NewDrive = machines.NewQuickDrive

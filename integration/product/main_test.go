@@ -26,7 +26,7 @@ var (
 	atOnce      = flag.Int("product.at-once", 3, "the number of seeds that run at the same time")
 	stepCount   = flag.Int("product.steps", 60, "the number of steps of a seed")
 	encrypted   = flag.Uint64("product.encrypted", 3, "every so many seeds use encrypted folders; 1: all, 0: none")
-	upgraded    = flag.Uint64("product.upgraded", 4, "every so many seeds of TestProduct begin on release 0.6; 1: all, 0: none")
+	upgraded    = flag.Uint64("product.upgraded", 4, "every so many seeds of TestProduct begin on the last release; 1: all, 0: none")
 	without     = flag.String("product.without", "", "names of steps to leave out, with commas between them")
 	printsSteps = flag.Bool("product.print", false, "print the steps of seeds that pass, too")
 	only        = flag.String("product.only", "", "names of the only steps to take, with commas between them")
@@ -58,7 +58,7 @@ func TestProduct(t *testing.T) {
 	cluster.SkipRaced(t)
 	var oldRelease string
 	if *upgraded > 0 {
-		oldRelease = cluster.BuildReleased(t, t.Context(), cluster.SixthRelease)
+		oldRelease = cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
 	}
 	runSeeds(t, func(w *world) { w.runTwoSites(oldRelease) })
 }

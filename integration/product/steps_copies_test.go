@@ -7,8 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/ashlar/ashlar/internal/backup/pointintime"
 )
 
 var copySteps = []step{
@@ -119,7 +117,7 @@ func restoreSnapshot(w *world) bool {
 	past, present := pick(w, b.snapshots...), b.currents()
 	done := decode[struct{ Undo string }](w, w.active.run("snapshot", "restore", b.name, past.name))
 	b.snapshots = append(b.snapshots, snapshot{done.Undo, present})
-	b.keepsNullVersions = w.active.featureLevel() >= pointintime.Level
+	b.keepsNullVersions = true
 	defer func() { b.keepsNullVersions = false }()
 	for _, name := range objectNames {
 		switch was, is := past.objects[name], present[name]; {

@@ -7,10 +7,10 @@ import (
 	"slices"
 )
 
-// stepsBeforeUpgrade is how many steps a seed takes on release 0.6.
+// stepsBeforeUpgrade is how many steps a seed takes on the last release.
 const stepsBeforeUpgrade = 8
 
-// writeAndUpgrade stores objects with release 0.6, and then upgrades the active site one machine at a time. So the
+// writeAndUpgrade stores objects with the last release, and then upgrades the active site one machine at a time. So the
 // later steps meet block files, stripes and metadata of both releases.
 func (w *world) writeAndUpgrade() {
 	s, b := w.active, w.pickBucket(anyBucket)

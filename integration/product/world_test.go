@@ -63,7 +63,7 @@ type world struct {
 	principals []*principal
 	// limits has the object quota of tenants, which is also their limit on requests.
 	limits map[string]int
-	// isUpgraded says that the first site begins on release 0.6. release is its binary while that site starts.
+	// isUpgraded says that the first site begins on the last release. release is its binary while that site starts.
 	isUpgraded bool
 	release    string
 	// isEncrypted says that new machines get a root key.

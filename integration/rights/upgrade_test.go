@@ -14,7 +14,7 @@ import (
 
 func TestStoredRoleThatAdmitsStrangers(t *testing.T) {
 	tier.Need(t, tier.Full)
-	s := &site{Machine: server.NewMachine(t, cluster.BuildReleased(t, t.Context(), "cf7ade5e"), nil), t: t}
+	s := &site{Machine: server.NewMachine(t, cluster.BuildReleased(t, t.Context(), cluster.FourthRelease), nil), t: t}
 	trust := func(claim, value string) string {
 		return s.write("trust.json", document(object{
 			"Effect": allow, "Action": "sts:AssumeRoleWithWebIdentity", "Principal": object{"Federated": issuer}, "Condition": object{"StringLike": object{issuer + ":" + claim: value}},

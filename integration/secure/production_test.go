@@ -108,7 +108,7 @@ func (p *production) awaitLines(name string) map[string]string {
 		for _, found := range regexp.MustCompile(`(?m)^  (ashlar (\w+) .*)\n`).FindAllStringSubmatch(p.log(name), -1) {
 			lines[found[2]] = found[1]
 		}
-		return lines["login"] != "" // the last line, also of earlier releases
+		return lines["login"] != "" // the last line
 	})
 	return lines
 }

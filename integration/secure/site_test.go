@@ -337,8 +337,8 @@ var forOneStart = []string{
 	"bootstrap", "token", "format", "restore-from", "restore-generation", "recovery-key-file", "recover-from-survivor", "accept-loss",
 }
 
-// setUpService stands in for a line of `ashlar service`, which needs systemd, and which earlier releases lack. Package
-// dist runs the real one. It stops the server, stores the flags, and returns the command for the next start.
+// setUpService stands in for a line of `ashlar service`, which needs systemd. Package dist runs the real one.
+// It stops the server, stores the flags, and returns the command for the next start.
 func (s *site) setUpService(h *host, line string) *exec.Cmd {
 	s.t.Helper()
 	words := strings.Fields(strings.ReplaceAll(line, "\\\n", ""))

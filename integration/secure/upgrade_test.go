@@ -23,21 +23,20 @@ import (
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
-// TestUpgrade: an open cluster of the first release is upgraded server by server, and gets TLS after that, while
-// clients write and read. No operation fails, and everything from before can be read. In between, the released command
-// refuses the folders that today's has used, and changes nothing in them.
+// TestUpgrade: an open cluster of the last release is upgraded server by server, goes back, and is upgraded again, while
+// clients write and read. No operation fails, and everything from before can be read. After finalization, the released
+// command refuses the folder of a metaserver, and changes nothing in it.
 func TestUpgrade(t *testing.T) {
 	tier.Need(t, tier.Full)
 	tier.NeedProgram(t, "curl")
 	ctx := begin(t)
-	old := cluster.BuildReleased(t, ctx, cluster.FirstRelease)
-	c, err := cluster.Start(ctx, cluster.Config{Binary: old, Released: true, Dir: t.TempDir(), Machines: true})
+	old := cluster.BuildReleased(t, ctx, cluster.LastRelease)
+	c, err := cluster.Start(ctx, cluster.Config{Binary: old, Dir: t.TempDir(), Machines: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,46 +45,36 @@ func TestUpgrade(t *testing.T) {
 	write(t, ctx, c, before)
 
 	end := load(t, ctx, client.Config{Endpoints: c.Endpoints()})
-	for _, m := range inOrder(t, ctx, c) {
-		wait.Within(t, ctx, m.Name+" to be allowed to stop", func() bool { return mayStop(ctx, c, m) })
-		if err := m.Stop(); err != nil {
-			t.Fatalf("%s: %v: %s", m.Name, err, m.LogTail())
+	for _, program := range []string{binary, old, binary} {
+		for _, m := range inOrder(t, ctx, c) {
+			wait.Within(t, ctx, m.Name+" to be allowed to stop", func() bool { return mayStop(ctx, c, m) })
+			if err := m.Stop(); err != nil {
+				t.Fatalf("%s: %v: %s", m.Name, err, m.LogTail())
+			}
+			if err := m.Upgrade(program); err != nil {
+				t.Fatal(err)
+			}
+			wait.Within(t, ctx, m.Name+" to be back", func() bool { return isReady(ctx, m) && isWhole(ctx, c, trust.Files{}) })
 		}
-		if err := m.Upgrade(binary); err != nil {
-			t.Fatal(err)
-		}
-		wait.Within(t, ctx, m.Name+" to be ready", func() bool { return isReady(ctx, m) })
-		wait.Within(t, ctx, m.Name+" to be back", func() bool { return isWhole(ctx, c, trust.Files{}) })
+	}
+	if err := c.FinalizeUpgrade(ctx); err != nil {
+		t.Fatal(err)
 	}
 	end()
 	read(t, ctx, client.Config{Endpoints: c.Endpoints()}, before)
 
-	for m, cause := range map[*cluster.Member]string{c.Meta[0]: fmt.Sprintf("ashlar-meta.json has format %d; this build knows 1", featurelevel.Floor), c.Block[0]: "has format 4; this program reads format 1"} {
-		if err := m.Stop(); err != nil {
-			t.Fatalf("%s: %v: %s", m.Name, err, m.LogTail())
-		}
-		refuseReleased(t, ctx, old, m, cause)
-		if err := m.Start(); err != nil {
-			t.Fatal(err)
-		}
-		wait.Within(t, ctx, m.Name+" to be back", func() bool { return isReady(ctx, m) && isWhole(ctx, c, trust.Files{}) })
+	m := c.Meta[0]
+	if err := m.Stop(); err != nil {
+		t.Fatalf("%s: %v: %s", m.Name, err, m.LogTail())
 	}
-
-	read(t, ctx, client.Config{Endpoints: c.Endpoints(), TLS: turnOnTLS(t, ctx, c)}, before)
+	refuseReleased(t, ctx, old, m, fmt.Sprintf("ashlar-meta.json has format %d", state.FeatureLevel))
 }
 
-// TestFollowTheUpgradePage upgrades a deployed cluster of the first release with TLS, and one of 0.6, while a
-// program writes and reads with its key. No operation fails, and the cluster reaches today's feature level.
+// TestFollowTheUpgradePage upgrades a deployed cluster of the last release, while a program writes and reads with its
+// key. No operation fails, and the cluster reaches today's feature level.
 func TestFollowTheUpgradePage(t *testing.T) {
-	t.Parallel()
-	for _, released := range []string{cluster.SecondRelease, cluster.SixthRelease} {
-		t.Run(released, func(t *testing.T) { followUpgradePage(t, released) })
-	}
-}
-
-func followUpgradePage(t *testing.T, released string) {
 	s := newSite(t)
-	p := deployBinary(s, cluster.BuildReleased(t, s.ctx, released))
+	p := deployBinary(s, cluster.BuildReleased(t, s.ctx, cluster.LastRelease))
 	page := p.open("operate/upgrade")
 	kept := p.putMany("kept", 5)
 	awaitNote := func(part string, wanted bool) {
@@ -95,17 +84,11 @@ func followUpgradePage(t *testing.T, released string) {
 			return err == nil && strings.Contains(out, part) == wanted
 		})
 	}
-	oldNodes := "or earlier on blockserver"
-	if released == cluster.SecondRelease {
-		awaitNote("runs an earlier release", true)
-	} else {
-		oldNodes = "an earlier release still runs on blockserver"
-	}
 	page.follow("Back up the metadata")
 	end := load(t, p.ctx, p.config("app", allEndpoints))
-	p.upgradeMetaservers(page)
-	awaitNote(oldNodes, true)
-	p.upgradeBlockservers(page)
+	p.installOnMetaservers(page, binary)
+	awaitNote("an earlier release still runs on blockserver", true)
+	p.installOnBlockservers(page, binary)
 	p.awaitWhole()
 	awaitNote("ashlar cluster upgrade finalize", true)
 	page.follow("Hold the upgrade")
@@ -116,14 +99,14 @@ func followUpgradePage(t *testing.T, released string) {
 	p.checkReadsBack("kept", kept)
 }
 
-// upgradeHost types the commands of the page for its example on another host.
-func (p *production) upgradeHost(page manual, heading, example, name string) {
+// installOnHost types the commands of the page for its example on another host, with program as the new binary.
+func (p *production) installOnHost(page manual, program, heading, example, name string) {
 	p.t.Helper()
-	p.must(name+"#", "mkdir -p bin && ln -sf "+binary+" bin/ashlar")
+	p.must(name+"#", "mkdir -p bin && ln -sf "+program+" bin/ashlar")
 	p.follow(strings.NewReplacer(example, name, p.host(example).address, p.host(name).address).Replace(page.blocks(heading, 1)[0]))
 }
 
-func (p *production) upgradeMetaservers(page manual) {
+func (p *production) installOnMetaservers(page manual, program string) {
 	p.t.Helper()
 	leader := ""
 	p.await("a leader", func() bool {
@@ -137,22 +120,22 @@ func (p *production) upgradeMetaservers(page manual) {
 		return leader != ""
 	})
 	for _, name := range append(slices.DeleteFunc(slices.Clone(metaHosts), func(name string) bool { return name == leader }), leader) {
-		p.upgradeHost(page, "Upgrade the metaservers", "host2", name)
+		p.installOnHost(page, program, "Upgrade the metaservers", "host2", name)
 	}
 }
 
-func (p *production) upgradeBlockservers(page manual) {
+func (p *production) installOnBlockservers(page manual, program string) {
 	p.t.Helper()
 	for _, name := range blockHosts {
 		p.awaitNode("the number of the node", p.host(name).address, func(n *pb.BlockNode) bool {
 			p.words["NODE"] = fmt.Sprint(n.GetNode())
 			return true
 		})
-		p.upgradeHost(page, "Upgrade the blockservers", "host4", name)
+		p.installOnHost(page, program, "Upgrade the blockservers", "host4", name)
 	}
 }
 
-// isReady asks an upgraded server as the page says, but without TLS.
+// isReady asks a server as the page says, but without TLS.
 func isReady(ctx context.Context, m *cluster.Member) bool {
 	return exec.CommandContext(ctx, "curl", "-fs", "--noproxy", "*", "http://"+cmp.Or(m.Admin, m.Address)+"/readyz").Run() == nil
 }

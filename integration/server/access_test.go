@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 )
 
@@ -24,11 +23,10 @@ type accessBed struct {
 }
 
 // newAccessBed starts the first metaserver with --require-keys.
-func newAccessBed(t *testing.T, binary string) *accessBed {
+func newAccessBed(t *testing.T) *accessBed {
 	all := newMachines(t, "one", "two", "three", "operator", "program")
 	t.Parallel()
 	b := &accessBed{t, all[0], all[1], all[2], all[3], all[4]}
-	b.one.SetBinary(binary)
 	b.start(b.one, "--bootstrap", "--require-keys")
 	awaitPrinted(b.one, "", "login", b.one.Address+":7430", "--dir", "meta")
 	b.operator.Run("login", b.one.Address+":7430", "--token", createToken(b.one, "admin"))
@@ -87,7 +85,7 @@ func (b *accessBed) wipe(m *Machine) {
 }
 
 func TestKeysStayRequiredWithoutTheFlag(t *testing.T) {
-	b := newAccessBed(t, ashlar)
+	b := newAccessBed(t)
 	wait.Until(t, "the invitation", func() bool { return strings.Contains(b.one.Output(), "ashlar login") })
 	expect(t, b.one.Output(), "ashlar metaserver --dir DIR --listen HOST --require-keys --join")
 
@@ -111,7 +109,6 @@ func TestKeysStayRequiredWithoutTheFlag(t *testing.T) {
 	b.start(b.three)
 	b.elect(b.one)
 	b.expectClosed(b.one)
-	awaitNoFinding(b.operator, "access-differs")
 
 	t.Log("a backup is restored")
 	makeRecoveryKey(b.operator)
@@ -135,7 +132,7 @@ func TestKeysStayRequiredWithoutTheFlag(t *testing.T) {
 
 // Replacing the only metaserver that has the flag is no decision to end the rule. Restarting the others is one.
 func TestOnlyAStartEndsARule(t *testing.T) {
-	b := newAccessBed(t, ashlar)
+	b := newAccessBed(t)
 	for _, m := range []*Machine{b.two, b.three} {
 		b.start(m, append(b.joinFlags(b.one), "--require-keys=false")...)
 		b.expectClosed(m)
@@ -150,87 +147,8 @@ func TestOnlyAStartEndsARule(t *testing.T) {
 	b.program.AwaitSuccess(append([]string{"ls"}, flagsToAsk(b.program, b.two)...)...)
 }
 
-func TestKeysStayRequiredBesideTheSixthRelease(t *testing.T) {
-	needMachines(t)
-	released := cluster.BuildReleased(t, t.Context(), cluster.SixthRelease)
-	b := newAccessBed(t, released)
-	b.start(b.two, b.joinFlags(b.one)...)
-	b.expectClosed(b.two)
-	b.three.SetBinary(released)
-	b.start(b.three, b.joinFlags(b.one)...)
-	awaitRoles(b.operator, "- - -")
-	b.elect(b.two)
-	b.expectClosed(b.two)
-	awaitDifference := func(lacking ...*Machine) {
-		t.Helper()
-		var want, got []string
-		for _, m := range lacking {
-			want = append(want, m.Address)
-		}
-		slices.Sort(want)
-		if !wait.For(func() bool {
-			got = listHostsToRestart(b.operator)
-			return slices.Equal(got, want)
-		}) {
-			t.Fatalf("doctor asks to restart %v with --require-keys, not %v", got, want)
-		}
-	}
-	awaitDifference(b.two, b.three)
-
-	t.Log("the operator follows the advice for the old release")
-	b.start(b.three, "--require-keys")
-	awaitDifference(b.two)
-	b.one.Kill()
-	b.elect(b.two)
-	b.expectClosed(b.two)
-
-	t.Log("all are upgraded, and the flag is left on one")
-	b.one.SetBinary(ashlar)
-	b.start(b.one)
-	b.expectClosed(b.one)
-	b.three.SetBinary(ashlar)
-	b.start(b.three, "--require-keys")
-	b.elect(b.two)
-	awaitDifference(b.one, b.two)
-	awaitPrinted(b.operator, "cannot go back", "cluster", "upgrade", "finalize")
-	awaitPrinted(b.operator, "keys_required from 0 to 1", "audit")
-	awaitDifference()
-	for _, m := range []*Machine{b.one, b.two, b.three} {
-		b.start(m)
-	}
-	b.elect(b.two)
-	b.expectClosed(b.two)
-}
-
-// listHostsToRestart returns the sorted hosts that a critical finding wants restarted with --require-keys. A failure of
-// doctor gives a list that no test expects.
-func listHostsToRestart(m *Machine) (hosts []string) {
-	var report struct {
-		Findings []struct {
-			Code, Severity string
-			Steps          []struct {
-				Host  string
-				Flags []string `json:"server_flags"`
-			}
-		}
-	}
-	text, _ := m.Try("doctor", "-o", "json")
-	if json.Unmarshal([]byte(text), &report) != nil {
-		return []string{text}
-	}
-	for _, f := range report.Findings {
-		for _, step := range f.Steps {
-			if f.Code == "access-differs" && f.Severity == "critical" && slices.Contains(step.Flags, "--require-keys") {
-				hosts = append(hosts, step.Host)
-			}
-		}
-	}
-	slices.Sort(hosts)
-	return hosts
-}
-
 func TestInsecureBlockserverIsCritical(t *testing.T) {
-	b := newAccessBed(t, ashlar)
+	b := newAccessBed(t)
 	line := []string{"--data", "blocks", "--format", "--listen", b.two.Address, "--join", b.one.Address + ":7430", "--token", createToken(b.operator, "block")}
 	b.two.LaunchRole("blockserver", append(line, "--insecure")...)
 	awaitFinding(b.operator, "tls-not-required")

@@ -67,7 +67,7 @@ func awaitPastFinding(m *Machine, code string, hasEnded bool) (found pastFinding
 
 // TestDoctorRemembers uses single roles. A finding begins under one leader and ends under another.
 func TestDoctorRemembers(t *testing.T) {
-	b := newAccessBed(t, ashlar)
+	b := newAccessBed(t)
 	for _, m := range []*Machine{b.two, b.three} {
 		b.start(m, b.joinFlags(b.one)...)
 	}

@@ -490,7 +490,7 @@ await 'servers of this machine are well' runuser -u ashlar-block --
 
 ashlar metaserver --dir /var/lib/ashlar-meta/data 2>&1 | grep 'ashlar service metaserver'
 
-# Releases before 0.7 have left no record.
+# A server starts even if it cannot write its record.
 systemctl stop ashlar-blockserver.service; rm -r /var/lib/ashlar-block/.config
 await 'ashlar service blockserver'; follow 1
 await 'servers of this machine are well' runuser -u ashlar-block --

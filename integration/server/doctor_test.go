@@ -99,7 +99,7 @@ func TestDoctorNamesAnOlderMachine(t *testing.T) {
 	all := newMachines(t, "one", "two")
 	t.Parallel()
 	one, two := all[0], all[1]
-	released := cluster.BuildReleased(t, t.Context(), cluster.SixthRelease)
+	released := cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
 	one.SetBinary(released)
 	two.SetBinary(released)
 	one.Start("disk", "--listen", one.Address)

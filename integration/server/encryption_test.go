@@ -5,7 +5,6 @@ package server
 import (
 	"crypto/sha256"
 	"encoding/json"
-	"flag"
 	"io/fs"
 	"maps"
 	"os"
@@ -21,8 +20,6 @@ import (
 	"github.com/ashlar/ashlar/internal/disk/durablefile"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 )
-
-var releasedBinary = flag.String("server.released", "", "the command of "+cluster.ThirdRelease+" (default: built from the history)")
 
 // newRootKey makes a root key on a file system of its own, and returns its path.
 func newRootKey(m *Machine) string {
@@ -123,13 +120,6 @@ func TestRootKeys(t *testing.T) {
 	expect(t, m.Refused(with()...), "no root key was given")
 	expect(t, m.Refused(with("--root-key-file", second)...), "use the right one", "ashlar disk unlock")
 	expectFailure(m, "not an encrypted folder", slices.Insert(slices.Clone(unlock), 4, "home")...)
-	if m.binary = *releasedBinary; m.binary == "" {
-		m.binary = cluster.BuildReleased(t, t.Context(), cluster.ThirdRelease)
-	}
-	expect(t, m.Refused(with()...), "has format 2")
-	expectFailure(m, "format", "blockserver", "--data", "one/blocks", "--listen", "127.0.0.1:0", "--metaservers", started.Endpoints[0])
-	expectFailure(m, `unknown field "encrypted_with_key"`, "metaserver", "--dir", "one/meta", "--client-listen", "127.0.0.1:0", "--raft-listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0")
-	m.binary = ashlar
 	if !maps.Equal(before, digestFiles(m, "one", "two")) {
 		t.Fatal("a start that was refused has changed files")
 	}

@@ -11,10 +11,10 @@ import (
 	"github.com/ashlar/ashlar/integration/cluster"
 )
 
-// Both releases continue one export until the upgrade is finalized, and all its runs restore afterwards.
+// This release and the last one continue a flat export of 0.5, and all its runs restore afterwards.
 func TestExportOutlastsAnUpgrade(t *testing.T) {
 	needMachines(t)
-	released := cluster.BuildReleased(t, t.Context(), cluster.FifthRelease)
+	fifth, last := cluster.BuildReleased(t, t.Context(), cluster.FifthRelease), cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
 	m := newMachines(t, "one")[0]
 	must(t, os.Mkdir(filepath.Join(m.Dir, "usb"), 0o700))
 	runs := 0
@@ -27,21 +27,20 @@ func TestExportOutlastsAnUpgrade(t *testing.T) {
 		expect(t, readFile(t, filepath.Join(m.Dir, "usb/.ashlar/manifest.json")), `"format":`+format)
 		m.Run("export", "verify", "usb")
 	}
-	for i, binary := range []string{released, ashlar, released, ashlar} {
-		if i > 0 {
-			m.Stop()
-		}
+	m.SetBinary(fifth)
+	m.Start("disk")
+	night("1")
+	night("1")
+	for _, binary := range []string{ashlar, last, ashlar} {
+		m.Stop()
 		m.SetBinary(binary)
 		m.Start("disk")
-		if i > 0 {
-			m.Run("export", "verify", "usb")
+		if binary == ashlar {
+			awaitUpgrade(m, "pending")
 		}
-		night("1")
+		m.Run("export", "verify", "usb")
+		night("2")
 	}
-	awaitPrinted(m, "", "cluster", "upgrade", "finalize")
-	awaitUpgrade(m, "finalized")
-	night("2")
-	night("2")
 	for i := range runs {
 		run := strconv.Itoa(i + 1)
 		m.Run("import", "usb", "docs", "--at", run, "--into", "back"+run)

@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"flag"
 	"fmt"
-	"io/fs"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -25,7 +24,6 @@ import (
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/machines"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/metaserver/table"
 )
 
 var powerCuts = flag.Int("powercut.cuts", 2, "how often TestPowerCut cuts the power of each store")
@@ -104,7 +102,7 @@ type powerCut struct {
 	disks       int
 	code        string
 	isEncrypted bool
-	// upgrades makes every third start one of release 0.6, from the first on. The upgrade is finalized before the last cut.
+	// upgrades makes every third start one of the last release, from the first on. The upgrade is finalized before the last cut.
 	upgrades bool
 	// hasOverlay puts an overlay file system on each disk. As on ZFS and btrfs, the journal then has no content.
 	hasOverlay bool
@@ -148,18 +146,6 @@ func (p powerCut) remount(t *testing.T, d *machines.Drive) {
 	}
 }
 
-// hasTableWithID reports whether an unencrypted folder has a table file of release 0.7 or later.
-func hasTableWithID(t *testing.T, folder string) (found bool) {
-	must(t, filepath.WalkDir(filepath.Join(folder, "meta"), func(path string, _ fs.DirEntry, err error) error {
-		if filepath.Ext(path) == ".sst" {
-			id, _ := table.ReadFileID(path, nil) // The cut may have torn it.
-			found = found || !id.IsZero()
-		}
-		return err
-	}))
-	return found
-}
-
 // awaitDirectWrites returns how many bytes have bypassed the page cache since the server's start, once there are some.
 func awaitDirectWrites(t *testing.T, m *Machine, firstFolder string) (sum int) {
 	awaitStatus(m, "blocks are written directly", func(s status) bool {
@@ -177,7 +163,7 @@ func (p powerCut) run(t *testing.T) {
 	if p.upgrades {
 		line = append(line, "--log-level", "debug") // Only the log shows a replay.
 		cuts = max(cuts, leastUpgradeCuts)
-		first = cluster.BuildReleased(t, t.Context(), cluster.SixthRelease)
+		first = cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
 	}
 	if p.code != "" {
 		line = append(line, "--code", p.code)
@@ -263,9 +249,6 @@ func (p powerCut) run(t *testing.T) {
 		if goesBack {
 			m.SetBinary(first)
 		}
-		if goesBack && !p.isEncrypted && !hasTableWithID(t, p.folderOn(drives[0])) {
-			t.Fatal("this release must leave a table file for release 0.6")
-		}
 		gateway = m.S3(m.Start(line...), started.Key())
 		if goesBack && strings.Contains(m.Log(), "journal replayed") {
 			wasReplayed = true
@@ -275,7 +258,7 @@ func (p powerCut) run(t *testing.T) {
 		}
 	}
 	if p.upgrades && !wasReplayed {
-		t.Error("release 0.6 must replay a journal of this one")
+		t.Error("the last release must replay a journal of this one")
 	}
 	t.Logf("%d changes were acknowledged through %d cuts\n%s%s", acknowledged.Load(), cuts, m.AwaitSuccess("verify", "--read"), m.Run("status"))
 }

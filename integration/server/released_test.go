@@ -13,6 +13,9 @@ import (
 	"github.com/ashlar/ashlar/integration/tier"
 )
 
+// releasesWithoutServer is the number of releases before the first with `ashlar server`.
+const releasesWithoutServer = 2
+
 // TestReleasedServers opens what `ashlar server` of each release has stored. The folders name their ports, so each
 // gets a network of its own.
 func TestReleasedServers(t *testing.T) {
@@ -23,7 +26,7 @@ func TestReleasedServers(t *testing.T) {
 		t.Skip("needs python3 with boto3, which .ci/tools installs")
 	}
 	const sets = "../testdata/released"
-	for _, release := range cluster.Releases[slices.Index(cluster.Releases, cluster.ThirdRelease):] {
+	for _, release := range cluster.Releases[releasesWithoutServer:] {
 		t.Run(release, func(t *testing.T) {
 			m := newMachines(t, "host")[0]
 			line := slices.Concat(m.enter, []string{"python3", filepath.Join(sets, "server.py"), "check", ashlar, filepath.Join(sets, cluster.FolderOfRelease(release))})

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 )
@@ -134,42 +133,4 @@ func awaitNotes(m *Machine, args ...string) string {
 		m.t.Fatalf("ashlar %q: %v\n%s", args, err, out)
 	}
 	return string(out)
-}
-
-// A leader of this release opens and closes break-glass mode in one log entry. Followers of 0.8 must apply it alike.
-func TestASwapWithALockDuringAnUpgrade(t *testing.T) {
-	all := newMachines(t, "one", "two", "three")
-	t.Parallel()
-	released, one, two := cluster.BuildReleased(t, t.Context(), cluster.EighthRelease), all[0], all[1]
-	for _, m := range all {
-		m.Env = append(m.Env, "ASHLAR_SERVER_LISTEN="+m.Address)
-		m.SetBinary(released)
-	}
-	one.Start("disk")
-	two.Start(append([]string{"disk"}, one.JoinWords()...)...)
-	awaitStatus(one, "two machines have a copy each", func(s status) bool { return s.hasCopies(2) })
-	one.Run("bucket", "create", "backups", "--lock", "--retention", "compliance:30d")
-	must(t, os.WriteFile(filepath.Join(one.Dir, "file"), randomBytes(1<<20), 0o600))
-	one.Run("put", "file", "backups/file")
-	all[2].Start(append([]string{"disk"}, one.JoinWords()...)...)
-	awaitThree := func() {
-		awaitStatus(one, "three machines vote and have a copy each", func(s status) bool { return s.hasCopies(3) && s.voters() == 3 })
-	}
-	awaitThree()
-
-	one.Stop()
-	one.SetBinary(ashlar)
-	one.Start("disk")
-	awaitThree()
-	one.AwaitSuccess("member", "transfer", one.Address+":7430")
-	expect(t, awaitNotes(one, "node", "drain", "3", "--wait"), "went past it", "fell from 3 to 2")
-
-	one.AwaitSuccess("member", "transfer", two.Address+":7430")
-	awaitStatus(two, "the leader of 0.8 knows the new factor", func(s status) bool { return s.hasCopies(2) })
-	awaitRefusal(two, "object lock forbids lowering", "node", "drain", "2")
-	two.AwaitSuccess("verify")
-	two.Run("get", "backups/file", "back")
-	if readFile(t, filepath.Join(two.Dir, "back")) != readFile(t, filepath.Join(one.Dir, "file")) {
-		t.Error("the object has other bytes")
-	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/internal/cluster/release"
 	"github.com/ashlar/ashlar/internal/disk/durablefile"
 )
@@ -48,23 +49,17 @@ func awaitPrinted(m *Machine, part string, args ...string) {
 	}
 }
 
-// Under S3 load, all machines go to this release, back to an earlier one, and forward again. Then the upgrade is finalized.
+// Under S3 load, all machines go to this release, back to the last one, and forward again. Then the upgrade is finalized.
 func TestUpgradeCanBeUndone(t *testing.T) {
 	needMachines(t)
 	released := cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
-	sixth := cluster.BuildReleased(t, t.Context(), cluster.SixthRelease)
-	skipping := cluster.BuildReleased(t, t.Context(), cluster.FifthRelease)
-	t.Run("plain", func(t *testing.T) { testUpgradeAndBack(t, released, "0.8", false) })
-	t.Run("encrypted", func(t *testing.T) { testUpgradeAndBack(t, released, "0.8", true) })
-	t.Run("skipping a release", func(t *testing.T) { testUpgradeAndBack(t, skipping, "0.5", false) })
+	t.Run("plain", func(t *testing.T) { testUpgradeAndBack(t, released, false) })
+	t.Run("encrypted", func(t *testing.T) { testUpgradeAndBack(t, released, true) })
 	t.Run("new folders", func(t *testing.T) { testNewFoldersGoBack(t, released) })
-	t.Run("new folders, skipping a release", func(t *testing.T) { testNewFoldersGoBack(t, skipping) })
-	t.Run("the hold of release 0.6", func(t *testing.T) { testEarlierHold(t, skipping, sixth) })
-	t.Run("the hold of release 0.8", func(t *testing.T) { testEarlierHold(t, skipping, released) })
 	t.Run("interrupted finalization", func(t *testing.T) { testInterruptedFinalization(t, released) })
 }
 
-func testUpgradeAndBack(t *testing.T, released, version string, isEncrypted bool) {
+func testUpgradeAndBack(t *testing.T, released string, isEncrypted bool) {
 	all := newMachines(t, "one", "two", "three", "four")
 	t.Parallel()
 	one, four := all[0], all[3]
@@ -101,7 +96,7 @@ func testUpgradeAndBack(t *testing.T, released, version string, isEncrypted bool
 	awaitUpgrade(one, "pending")
 	four.SetBinary(ashlar)
 	join(four)
-	awaitPrinted(one, "will be finalized in 6 days; the servers can go back to release "+version, "status")
+	awaitPrinted(one, "will be finalized in 6 days; the servers can go back to release "+featurelevel.FloorRelease, "status")
 	one.Run("cluster", "upgrade", "hold")
 
 	install(released, all...)
@@ -129,7 +124,7 @@ func testUpgradeAndBack(t *testing.T, released, version string, isEncrypted bool
 	t.Logf("%d objects", len(load.written()))
 }
 
-// testNewFoldersGoBack: an earlier release opens the folders, backups and exports that this one makes before finalization.
+// testNewFoldersGoBack: the last release opens the folders, backups and exports that this one makes before finalization.
 func testNewFoldersGoBack(t *testing.T, released string) {
 	m := newMachines(t, "one")[0]
 	t.Parallel()
@@ -168,23 +163,6 @@ func testNewFoldersGoBack(t *testing.T, released string) {
 		load.Write(c, 4)
 	}
 	load.Verify(c)
-}
-
-// testEarlierHold: a cluster whose last upgrade is held goes on to this release, and then back to where it came from.
-func testEarlierHold(t *testing.T, oldest, released string) {
-	m := newMachines(t, "one")[0]
-	t.Parallel()
-	restart := func(binary string) {
-		m.Kill()
-		m.SetBinary(binary)
-		m.Start("a")
-	}
-	restart(oldest)
-	restart(released)
-	m.Run("cluster", "upgrade", "hold")
-	restart(ashlar)
-	awaitPrinted(m, "held; the servers can go back to release 0.5", "status")
-	restart(oldest)
 }
 
 // testInterruptedFinalization: the level waits for a folder that cannot be marked, and rises after a crash.

@@ -129,22 +129,23 @@ func TestMachinesOfAZoneGetDifferentNames(t *testing.T) {
 	awaitZones(all[0], "office", "home", "home/"+second, "office/barn")
 }
 
-// Release 0.8 gives one name to both machines of a zone. The upgrade changes neither the voters nor the layout.
-func TestASharedZoneOutlastsAnUpgrade(t *testing.T) {
+// Release 0.8 gives one name to both machines of a zone. The migration changes neither the voters nor the layout.
+func TestASharedZoneOutlastsAMigration(t *testing.T) {
 	all := newMachines(t, "a", "b", "c", "d")
 	t.Parallel()
 	released, a := cluster.BuildReleased(t, t.Context(), cluster.EighthRelease), all[0]
-	start := func(i int, more ...string) Started {
-		return all[i].Start(append(more, "disk", "--listen", all[i].Address, "--zone", []string{"home", "office", "shed", "home"}[i])...)
+	line := func(i int) []string {
+		return []string{"disk", "--listen", all[i].Address, "--zone", []string{"home", "office", "shed", "home"}[i]}
 	}
+	join := func(i int) { all[i].Start(append(line(i), a.JoinWords()...)...) }
 	for _, m := range all {
 		m.SetBinary(released)
 	}
-	first := start(0)
-	start(1, a.JoinWords()...)
-	start(2, a.JoinWords()...)
+	first := a.Start(line(0)...)
+	join(1)
+	join(2)
 	awaitRoles(a, "home office shed")
-	start(3, a.JoinWords()...)
+	join(3)
 	awaitZones(a, "home", "home", "office", "shed")
 	c := a.S3(first, first.Key())
 	load := NewLoad(t, c)
@@ -164,13 +165,16 @@ func TestASharedZoneOutlastsAnUpgrade(t *testing.T) {
 	}
 	before := describe()
 
-	for i, m := range all {
-		m.Stop()
-		m.SetBinary(ashlar)
-		start(i)
+	for _, m := range all {
+		m.Kill()
 	}
-	awaitRoles(a, "home office shed")
-	a.AwaitSuccess("cluster", "upgrade", "finalize")
+	for i, m := range all {
+		m.SetBinary(ashlar)
+		m.Launch(line(i)...)
+	}
+	for _, m := range all {
+		m.Await()
+	}
 	awaitZones(a, "home", "home/"+all[3].Address, "office", "shed")
 	awaitRoles(a, "home office shed")
 	if after := describe(); after != before {

@@ -3,8 +3,8 @@
 //
 // Three `ashlar server` machines and a second site serve backups, a build cache, a coded archive and documents with
 // snapshots and a webhook, all at once. Every period is short, and the amount of live data is steady. A ledger verifies
-// every read. The cluster begins on the last release. Under load it is upgraded, finalized if that release has a lower
-// feature level, and encrypted. Then a disk is lost and replaced, and a machine fails.
+// every read. The cluster begins on the last release. Under load it is upgraded, finalized and encrypted.
+// Then a disk is lost and replaced, and a machine fails.
 //
 // Four partial faults strike the leader: it cannot be called, and its disk hangs, is filled and turns read-only. During
 // each, `ashlar doctor` must name it, and all users must make progress. Afterwards protection must return without a

@@ -23,6 +23,7 @@ import (
 	"github.com/ashlar/ashlar/integration/partial"
 	"github.com/ashlar/ashlar/integration/server"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/metaserver/state"
 )
@@ -96,8 +97,6 @@ type site struct {
 	key     s3.OneKey
 	// recoveryKey opens the backups of the cluster.
 	recoveryKey string
-	// releasedLevel is the cluster's feature level before the upgrade.
-	releasedLevel int
 	// faulty is the one of hosts whose encrypted disks are drives that can fail.
 	faulty  *host
 	drives  []*machines.Drive
@@ -259,12 +258,6 @@ func (s *site) findMember(h *host) string {
 
 // upgrade restarts each machine with the current binary, a root key and new disks. All users meet each mix of releases.
 func (s *site) upgrade(u *users) {
-	s.waitFor("the feature level", func() error {
-		if s.releasedLevel = s.readStatus().FeatureLevel; s.releasedLevel == 0 {
-			return errors.New("the status names none")
-		}
-		return nil
-	})
 	for _, h := range s.hosts {
 		h.restart(func() {
 			h.SetBinary(ashlar)
@@ -276,13 +269,10 @@ func (s *site) upgrade(u *users) {
 	}
 }
 
-// finalize sees that the feature level rises with the command, and not before. A release with today's level leaves
-// nothing to finalize.
+// finalize sees that the feature level rises with the command, and not before.
 func (s *site) finalize() {
-	if s.releasedLevel < state.FeatureLevel {
-		s.awaitUpgrade("pending", s.releasedLevel)
-		s.hosts[0].AwaitSuccess("cluster", "upgrade", "finalize") // It is refused until all servers respond.
-	}
+	s.awaitUpgrade("pending", featurelevel.Floor)
+	s.hosts[0].AwaitSuccess("cluster", "upgrade", "finalize") // It is refused until all servers respond.
 	s.awaitUpgrade("finalized", state.FeatureLevel)
 }
 

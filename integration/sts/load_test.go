@@ -184,9 +184,6 @@ func TestLoadAfterFailover(t *testing.T) {
 		load := w.fetchLoad()
 		return len(load.Disks) == 1 && strings.Contains(load.String(), "backup") && len(w.fetchTrace().Batch.Lines) > 0
 	})
-	// This is the request of a gateway of release 0.4, without supports_load.
-	_, _ = w.admin.Ticket(t.Context(), &pb.KeyTicketRequest{Id: key.ID})
-	w.awaitGateway(pb.GatewayLoad_TOO_OLD)
 }
 
 // BenchmarkLoadCounting alternates small GETs between a gateway that reports its load and one that does not. It calls

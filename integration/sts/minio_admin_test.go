@@ -222,7 +222,7 @@ func TestMinIOAdminNeedsOperatorGateway(t *testing.T) {
 		})
 		w.noError(err)
 		if len(ticket.SigningKey) == 0 {
-			t.Errorf("region %q: no signing key, which older gateways and signed chunks need", region)
+			t.Errorf("region %q: no signing key, which signed chunks need", region)
 		}
 	}
 }

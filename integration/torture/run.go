@@ -24,7 +24,7 @@ import (
 type Config struct {
 	// Binary is the ashlar command.
 	Binary string
-	// Previous is the command of an earlier release, or "". With it, the cluster begins on that release, and meets its
+	// Previous is the command of the last release, or "". With it, the cluster begins on that release, and meets its
 	// fault after an upgrade. Then it goes back, is upgraded again, and is finalized. The clients work all the time.
 	Previous string
 	// Dir gets the data, logs and history of the run.

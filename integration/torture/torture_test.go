@@ -31,7 +31,7 @@ var (
 	through = flag.Bool("torture.through", false, "go on after a run that failed, and fail at the end")
 	codes   = flag.Bool("torture.codes", false, "give the bucket erasure codes that change")
 	folders = flag.String("torture.folders", "", "encrypted, or mixed for every second server; empty means plain")
-	upgrade = flag.Bool("torture.upgrade", false, "begin on release 0.6; upgrade, go back, upgrade and finalize under load")
+	upgrade = flag.Bool("torture.upgrade", false, "begin on the last release; upgrade, go back, upgrade and finalize under load")
 	out     = flag.String("torture.out", "", "folder for what is kept, and for the figures")
 )
 
@@ -104,11 +104,11 @@ func TestMixedFolders(t *testing.T) {
 	runCampaign(t, c)
 }
 
-// TestUpgradeAndBack makes one short run in which release 0.6 gets a snapshot that this one has installed.
+// TestUpgradeAndBack makes one short run in which the last release gets a snapshot that this one has installed.
 func TestUpgradeAndBack(t *testing.T) {
 	tier.Need(t, tier.Full)
 	cluster.SkipRaced(t)
-	previous := cluster.BuildReleased(t, t.Context(), cluster.SixthRelease)
+	previous := cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
 	c := campaignOfFlags(t)
 	c.Beds, c.Named, c.Runs, c.Time, c.Load = beds(t, true)[:1], []string{"install-snapshot"}, 1, 0, shortLoad
 	c.Beds[0].Folders = "mixed"
@@ -148,7 +148,7 @@ func campaignOfFlags(t *testing.T) torture.Campaign {
 		c.Seed = uint64(chance.New(t).Uint32())
 	}
 	if *upgrade {
-		c.Previous = cluster.BuildReleased(t, t.Context(), cluster.SixthRelease)
+		c.Previous = cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
 	}
 	if *fault != "" {
 		c.Named = []string{*fault}
