@@ -65,8 +65,8 @@ func (s *Server) isAnnounced(ctx context.Context) bool {
 	return err == nil && inGroup && !s.endsAccessRule(rows) && slices.ContainsFunc(rows, s.isOwnRow)
 }
 
-// isOwnRow reports whether the row says all that the metadata should know about this server. The rows of a store that is
-// not migrated yet lack most fields.
+// isOwnRow reports whether the row says all that the metadata should know about this server. A store that is not
+// migrated yet drops most fields, so the server announces those again afterwards.
 func (s *Server) isOwnRow(row *record.MetaMember) bool {
 	own := admin.PutMemberCommand(s.member()).GetPutMetaMember().GetMember()
 	if cluster, err := readStale(s.replica, state.ClusterRow); err == nil && featurelevel.NeedsMigration(cluster.GetSettings().GetFeatureLevel()) {

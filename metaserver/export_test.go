@@ -5,12 +5,15 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/internal/security/securerandom"
 	"github.com/ashlar/ashlar/metaserver/internal/credentials"
+	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -127,4 +130,38 @@ func (s *Server) Gauges(t testing.TB) map[string]float64 {
 		}
 	}
 	return gauges
+}
+
+// MakeOldFolder gives cfg.Dir the store of one metaserver at an old feature level, with the commands applied.
+func MakeOldFolder(ctx context.Context, cfg Config, level uint32, commands ...*record.Command) (cluster protocol.ID, err error) {
+	id := identity{Format: level, Cluster: securerandom.ID(), Server: securerandom.ID(), Bootstrap: true, Formed: true}
+	if err := id.save(cfg.Dir); err != nil {
+		return cluster, err
+	}
+	rc := cfg.Replica
+	if rc.Listener, err = net.Listen("tcp", cfg.RaftListen); err != nil {
+		return cluster, err
+	}
+	rc.Dir, rc.Advertise = filepath.Join(cfg.Dir, replicaFolder), rc.Listener.Addr().String()
+	rc.Cluster, rc.ID, rc.Logger = id.Cluster, id.Server.String(), cfg.Logger
+	r, err := replica.Open(rc)
+	if err != nil {
+		return cluster, err
+	}
+	defer func() { err = errors.Join(err, r.Close(ctx)) }()
+	if err := r.Bootstrap(ctx, id.Cluster, &record.Settings{Redundancy: 1, Quorum: 1, FeatureLevel: level}); err != nil {
+		return cluster, err
+	}
+	for _, cmd := range commands {
+		if _, err := r.Propose(ctx, cmd); err != nil {
+			return cluster, err
+		}
+	}
+	return id.Cluster, nil
+}
+
+// ReadFormat returns the feature level that a folder is marked with.
+func ReadFormat(dir string) (uint32, error) {
+	id, err := loadIdentity(dir)
+	return id.Format, err
 }

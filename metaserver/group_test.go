@@ -1,6 +1,7 @@
 package metaserver_test
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"flag"
@@ -22,6 +23,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/replica"
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -280,12 +282,15 @@ type node struct {
 	health      *rpc.Server
 	// met is the highest version that it says it has seen.
 	met atomic.Pointer[pb.Version]
+	// level, if it is set, is the feature level of an old release that it runs.
+	level atomic.Uint32
 }
 
 // answerPing says that 300 of 1,000 bytes are used.
 func (n *node) answerPing(ctx *fasthttp.RequestCtx) error {
 	return rpc.Reply(ctx, fasthttp.StatusOK, &pb.BlockserverStatus{
-		Disks: []*pb.DiskStatus{{CapacityBytes: 1000, UsedBytes: 300, FreeBytes: 700}}, HighestSeen: n.met.Load(),
+		Disks:       []*pb.DiskStatus{{CapacityBytes: 1000, UsedBytes: 300, FreeBytes: 700, Room: &pb.DiskRoom{Bytes: 630, FileSystemFreeBytes: 700, ReserveBytes: 70}}},
+		HighestSeen: n.met.Load(), SupportedLevel: cmp.Or(n.level.Load(), state.FeatureLevel),
 	})
 }
 

@@ -56,8 +56,7 @@ func (s *Server) invite(ctx context.Context) {
 			t, err := s.admin.CreateToken(ctx, i.Admin, admin.NewToken{Role: one.role, KeepMs: uint64(InvitationTime.Milliseconds()), Uses: one.uses})
 			*one.into = t.Token
 			if protocol.KindOf(err) == protocol.Unsupported {
-				// Retry: the metadata of an older release was restored, and the leader has yet to raise the feature
-				// level.
+				// An old backup was restored, and the leader has yet to migrate it.
 				err = protocol.Errorf(protocol.Unavailable, "%w", err)
 			}
 			return err

@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // oldMembersTimeout bounds the search for members that still run an old release.
@@ -31,22 +32,28 @@ func (s *Server) refuseRollingMigration(ctx context.Context, rc replica.Config) 
 		members, err = state.MetaMembers(r)
 		return err
 	})
-	ctx, cancel := context.WithTimeout(ctx, oldMembersTimeout)
+	search, cancel := context.WithTimeout(ctx, oldMembersTimeout)
 	defer cancel()
 	others := admin.NewTLSClient(s.identity.Cluster, s.cfg.trust)
 	defer others.Close()
-	asking, ctx := errgroup.WithContext(ctx)
+	asking, search := errgroup.WithContext(search)
 	for _, m := range members {
 		if m.GetId() == s.ID() {
 			continue
 		}
 		asking.Go(func() error {
-			h, err := others.Hello(ctx, m.GetAdminAddress())
+			h, err := others.Hello(search, m.GetAdminAddress())
 			if err != nil || h.Cluster != s.identity.Cluster {
 				return nil
 			}
 			return featurelevel.CheckMetaserver(m.GetClientAddress(), h.FeatureLevel, h.SupportedLevel)
 		})
 	}
-	return asking.Wait()
+	if err := asking.Wait(); err != nil {
+		return err
+	}
+	if ctx.Err() != nil {
+		return protocol.Errorf(protocol.Canceled, "the start was canceled before the other metaservers had named their releases: %w", ctx.Err())
+	}
+	return nil
 }

@@ -214,7 +214,7 @@ func (s *Server) askMember(ctx context.Context, addr string) (*pb.MemberListAnsw
 	return list, err
 }
 
-// ping asks a blockserver for its status.
+// ping asks a blockserver for its status. That of an old release comes with an error.
 func (s *Server) ping(ctx context.Context, addr string) (*pb.BlockserverStatus, error) {
 	st, err := s.askNode(ctx, addr)
 	if advice.ReasonOf(err) == pb.Link_TIMEOUT {
@@ -225,7 +225,7 @@ func (s *Server) ping(ctx context.Context, addr string) (*pb.BlockserverStatus, 
 	}
 	// Such a node counts as down, so it gets no orders, and clients avoid it. The migration reads its status all the same.
 	if err == nil && st.GetSupportedLevel() < featurelevel.Floor {
-		err = protocol.Errorf(protocol.Unsupported, "it runs a release before %s; install this release there", featurelevel.FloorRelease)
+		err = protocol.Errorf(protocol.PreconditionFailed, "it runs a release before %s; install this release there", featurelevel.FloorRelease)
 	}
 	return st, err
 }

@@ -47,7 +47,7 @@ func (l *leading) surveyServers(ctx context.Context, v upgradeView,
 	}
 	for _, id := range l.members() {
 		if !slices.ContainsFunc(v.Members, func(m *record.MetaMember) bool { return m.GetId() == id }) {
-			s.Add(upgrade.NameMetaserver(id, "joining"), 0, false)
+			s.AddJoining(id)
 		}
 	}
 	var mu sync.Mutex

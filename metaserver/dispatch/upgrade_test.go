@@ -2,6 +2,7 @@ package dispatch_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -27,25 +28,32 @@ const (
 	upgradeWeek = 7 * 24 * time.Hour
 )
 
-// upgradeBed has the metaservers a and b, and one blockserver, at the level of the previous release.
+// upgradeBed has the metaservers a and b, and one blockserver.
 type upgradeBed struct {
 	*bed
 	d    *dispatch.Dispatcher
 	stop func()
-	// trouble is "old" or "down", by the address of a server. All others run this release.
+	// trouble is "old" (the previous release), "older", "down" or "distant", by the address of a server. All others run this release.
 	trouble sync.Map
+	// members is the Raft group. It may be changed while no leader runs.
+	members []string
 }
 
 func newUpgradeBed(t *testing.T) *upgradeBed {
+	b := newStoppedBed(t, featurelevel.Floor)
+	b.changeLeader()
+	return b
+}
+
+func newStoppedBed(t *testing.T, level uint32) *upgradeBed {
 	rows := table.NewMemory()
 	m, err := state.Open(rows)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &upgradeBed{bed: newBedAt(t, m, rows, featurelevel.Floor, 1), stop: func() {}}
-	b.announce("a", featurelevel.Floor)
-	b.announce("b", featurelevel.Floor)
-	b.changeLeader()
+	b := &upgradeBed{bed: newBedAt(t, m, rows, level, 1), stop: func() {}}
+	b.announce("a", level)
+	b.announce("b", level)
 	return b
 }
 
@@ -58,7 +66,9 @@ func (b *upgradeBed) announce(id string, level uint32) {
 func (b *upgradeBed) supportedLevel(ctx context.Context, _, addr string) (uint32, error) {
 	switch trouble, _ := b.trouble.Load(addr); trouble {
 	case "old":
-		return 0, nil
+		return featurelevel.Floor, nil
+	case "older":
+		return featurelevel.Floor - 1, nil
 	case "down":
 		return 0, protocol.Errorf(protocol.Unavailable, "down")
 	case "distant":
@@ -72,9 +82,15 @@ func (b *upgradeBed) supportedLevel(ctx context.Context, _, addr string) (uint32
 func (b *upgradeBed) changeLeader() {
 	b.stop()
 	b.d = dispatch.New(dispatch.Config{
-		Log: b, Registry: prometheus.NewRegistry(), SupportedLevel: b.supportedLevel,
+		Log: b, Registry: prometheus.NewRegistry(), SupportedLevel: b.supportedLevel, Members: func() []string { return b.members },
 		Ping: func(ctx context.Context, addr string) (*pb.BlockserverStatus, error) {
 			level, err := b.supportedLevel(ctx, "", addr)
+			if err != nil {
+				return nil, err
+			}
+			if level < featurelevel.Floor {
+				err = protocol.Errorf(protocol.PreconditionFailed, "too old")
+			}
 			return &pb.BlockserverStatus{Node: 1, Incarnation: 1, Registered: true, SupportedLevel: level}, err
 		},
 		Timing: dispatch.Timing{
@@ -216,44 +232,6 @@ func TestFinalization(t *testing.T) {
 			b.expectAfter(time.Hour, pb.Upgrade_FINALIZED)
 		})
 	})
-	t.Run("keeps the hold of release 0.6", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			b := newUpgradeBed(t)
-			b.stop()
-			b.mustApply(&record.Command{Body: &record.Command_Delete{Delete: &pb.DeleteRequest{
-				Bucket: protocol.BackupBucket, Items: []*pb.DeleteItem{{Name: "upgrade-to-level-9"}},
-			}}})
-			b.mustApply(&record.Command{Body: &record.Command_Commit{Commit: &pb.CommitRequest{
-				Bucket: protocol.BackupBucket, Name: "upgrade-to-level-6", UserMetadata: []*pb.Meta{{Key: "record1", Value: `{"generation":1,"held":true}`}},
-			}}})
-			b.changeLeader()
-			if u := b.expectAfter(time.Hour, pb.Upgrade_HELD); u.GetPreviousRelease() != "0.5" {
-				t.Fatalf("the way back is not that to 0.5: %v", u)
-			}
-			b.mustApply(b.plan(pb.Upgrade_PENDING))
-			b.expectNewWeek()
-			b.announce("a", state.FeatureLevel)
-			b.announce("b", state.FeatureLevel)
-			b.expectAfter(time.Hour, pb.Upgrade_FINALIZED)
-			if row, err := state.ClusterRow(b.rows.View()); err != nil || row.GetCounters().GetObjects() != 0 {
-				t.Fatalf("a record is left: %v, %v", row.GetCounters(), err)
-			}
-		})
-	})
-	t.Run("completes that of release 0.6, and keeps the way back to it", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			b := newUpgradeBed(t)
-			b.announce("a", 6)
-			if u := b.expectAfter(time.Hour, pb.Upgrade_PENDING); u.GetPreviousRelease() != "0.6" || !strings.Contains(u.GetObstacle(), "b:1") {
-				t.Fatalf("b is not asked to follow a: %v", u)
-			}
-			b.announce("b", 6)
-			b.expectAfter(time.Hour, pb.Upgrade_PENDING)
-			if row, err := state.ClusterRow(b.rows.View()); err != nil || row.GetSettings().GetFeatureLevel() != 6 {
-				t.Fatalf("the settings are %v: %v", row.GetSettings(), err)
-			}
-		})
-	})
 	t.Run("loses to an earlier hold", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := newUpgradeBed(t)
@@ -275,4 +253,75 @@ func TestFinalization(t *testing.T) {
 			})
 		})
 	}
+}
+
+func (b *upgradeBed) expectMigrationWaits(part string) {
+	b.t.Helper()
+	if u := b.expectAfter(2*upgradeTick, pb.Upgrade_MIGRATING); !strings.Contains(u.GetObstacle(), part) {
+		b.t.Fatalf("the obstacle lacks %q: %v", part, u)
+	}
+}
+
+func (b *upgradeBed) startMigration() {
+	b.announce("a", featurelevel.Floor)
+	b.announce("b", featurelevel.Floor)
+	b.changeLeader()
+}
+
+func TestMigration(t *testing.T) {
+	run := func(name string, level uint32, test func(*testing.T, *upgradeBed)) {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { test(t, newStoppedBed(t, level)) })
+		})
+	}
+	run("waits for every metaserver", 5, func(t *testing.T, b *upgradeBed) {
+		b.announce("a", featurelevel.Floor)
+		b.trouble.Store("b:1", "older")
+		b.changeLeader()
+		b.expectMigrationWaits("still runs on metaserver b (b:1);")
+		b.trouble.Store("b:1", "down")
+		b.expectMigrationWaits("has not started on metaserver b (b:1);")
+		if _, err := b.d.PlanUpgrade(t.Context(), pb.Upgrade_FINALIZING); protocol.KindOf(err) != protocol.Unavailable {
+			t.Errorf("a finalization gives %v", err)
+		}
+		b.announce("b", featurelevel.Floor)
+		b.expectAfter(2*upgradeTick, pb.Upgrade_PENDING)
+	})
+	run("names a member whose join was cut off", 5, func(_ *testing.T, b *upgradeBed) {
+		b.members = []string{"a", "b", "c"}
+		b.startMigration()
+		b.expectMigrationWaits("metaserver c (joining)")
+	})
+	run("waits for an old blockserver, and not for a silent one", 8, func(_ *testing.T, b *upgradeBed) {
+		b.trouble.Store(nodeAddress(1), "older")
+		b.startMigration()
+		b.expectMigrationWaits("still runs on blockserver 1")
+		b.trouble.Store(nodeAddress(1), "down")
+		b.expectAfter(2*upgradeTick, pb.Upgrade_PENDING)
+	})
+	run("counts a large store of level 2 first", 2, func(t *testing.T, b *upgradeBed) {
+		for i := range 10_001 {
+			b.mustApply(&record.Command{Body: &record.Command_Commit{Commit: &pb.CommitRequest{Bucket: "bucket", Name: fmt.Sprint(i)}}})
+		}
+		b.startMigration()
+		b.expectAfter(4*upgradeTick, pb.Upgrade_PENDING)
+		if row, err := state.ClusterRow(b.rows.View()); err != nil || !row.GetUsageCounted() {
+			t.Errorf("the objects are not counted: %v", err)
+		}
+	})
+	run("ignores an old hold, and deletes its record", 5, func(t *testing.T, b *upgradeBed) {
+		for _, name := range []string{"upgrade-to-level-6", "upgrade-to-level-9"} {
+			b.mustApply(&record.Command{Body: &record.Command_Commit{Commit: &pb.CommitRequest{
+				Bucket: protocol.BackupBucket, Name: name, UserMetadata: []*pb.Meta{{Key: "record1", Value: `{"generation":1,"held":true}`}},
+			}}})
+		}
+		b.startMigration()
+		b.expectNewWeek()
+		b.announce("a", state.FeatureLevel)
+		b.announce("b", state.FeatureLevel)
+		b.expectAfter(3*upgradeTick, pb.Upgrade_FINALIZED)
+		if row, err := state.ClusterRow(b.rows.View()); err != nil || row.GetCounters().GetObjects() != 0 {
+			t.Errorf("a record is left: %v, %v", row.GetCounters(), err)
+		}
+	})
 }

@@ -68,18 +68,16 @@ func (s *server) join(ctx context.Context, m Member) (done Done, err error) {
 		return s.joinAsNonvoter(ctx, m, put, group.Members)
 	}
 	if m.FeatureLevel < state.FeatureLevel {
-		// The server runs an older release, so its row is written to the log before it
-		// joins. The log refuses the row if that release does not support the current
-		// feature level. While the row exists, the level is not raised above what the
-		// server supports.
+		// The server announces a lower level than this release has, so its row is written before it joins. The log refuses
+		// the row if the cluster is above that level. While the row exists, the cluster does not rise above it.
 		if done, err := s.propose(ctx, put); err != nil {
 			return done, err
 		}
 	}
 	err = s.cfg.Replica.AddMember(ctx, m.ID, m.RaftAddress)
 	if protocol.KindOf(err) == protocol.InvalidArgument && s.cfg.Replica.IsRemoved(m.ID) {
-		// The rejected server will not retry, so delete its member row. A leftover row of an older release would
-		// prevent the cluster's feature level from ever being raised.
+		// The rejected server will not retry, so delete its member row. A leftover row would keep the feature level
+		// from ever rising.
 		err = errors.Join(err, s.forgetMember(ctx, m.ID))
 	}
 	if err != nil {
@@ -101,9 +99,9 @@ func (s *server) joinAsNonvoter(ctx context.Context, m Member, put *record.Comma
 	if err != nil {
 		return Done{}, err
 	}
-	if level := row.GetSettings().GetFeatureLevel(); level < machineLevel {
-		return Done{}, protocol.Errorf(protocol.Unsupported,
-			"the metaserver of `ashlar server` needs feature level %d, and the cluster is at %d: upgrade its metaservers first", machineLevel, level)
+	if row.GetSettings().GetFeatureLevel() < machineLevel {
+		return Done{}, protocol.Errorf(protocol.Unavailable,
+			"the metaserver of `ashlar server` can join once the store is migrated; `ashlar doctor` says what that waits for")
 	}
 	if err := s.cfg.Replica.AddNonvoter(ctx, m.ID, m.RaftAddress); err != nil {
 		return Done{}, err

@@ -17,6 +17,8 @@ const maxNamed = 3
 type Survey struct {
 	Level            uint32
 	Outdated, Silent []string
+	// joining has those of Silent that are in the Raft group, and have no row yet.
+	joining []string
 }
 
 // NewSurvey returns an empty survey for the next level that the cluster is to reach.
@@ -37,10 +39,17 @@ func (s *Survey) Add(server string, level uint32, responds bool) {
 	}
 }
 
+// AddJoining records a member of the Raft group that has no row yet.
+func (s *Survey) AddJoining(id string) {
+	name := NameMetaserver(id, "joining")
+	s.Silent = append(s.Silent, name)
+	s.joining = append(s.joining, name)
+}
+
 // Obstacle says what keeps the upgrade from being finalized, or the store from being migrated, and what to do; "" if
 // nothing does.
 func (p Progress) Obstacle(s Survey) string {
-	var unmarked []string
+	unmarked := slices.Clone(s.joining)
 	for _, m := range p.Members {
 		if m.GetFeatureLevel() < p.LevelToAnnounce(m.GetId()) {
 			unmarked = append(unmarked, NameMetaserver(m.GetId(), m.GetClientAddress()))

@@ -1,0 +1,46 @@
+package api
+
+import (
+	"context"
+
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// firstLockLevel is the feature level from which the state heeds a node's report that object lock has been used.
+const firstLockLevel = 3
+
+// refuseDuringMigration keeps requests out of the log while the store is below featurelevel.Floor. So no handler needs to
+// know what lower levels lack. Members join, leave and start a generation without passing here.
+func (a *API) refuseDuringMigration(ctx context.Context, cmd *record.Command) error {
+	if a.isMigrated.Load() {
+		return nil
+	}
+	var level uint32
+	for _, consistency := range []pb.Level{pb.Level_LEVEL_STALE, pb.Level_LEVEL_LINEARIZABLE} {
+		cluster, err := readAnyway(ctx, a, consistency, nil, struct{}{}, clusterRow)
+		if err != nil {
+			return err
+		}
+		level = cluster.GetSettings().GetFeatureLevel()
+		if level >= featurelevel.Floor {
+			a.isMigrated.Store(true)
+			return nil
+		}
+	}
+	if !featurelevel.NeedsMigration(level) || a.mayRegisterEarly(cmd.GetRegister(), level) {
+		return nil
+	}
+	return protocol.Errorf(protocol.Unavailable, "the store takes changes once it is migrated to this release; `ashlar doctor` says what that waits for")
+}
+
+// mayRegisterEarly reports whether a node may register before the migration has ended. With TLS, it serves no reads until
+// it has registered. It first waits for a while, because a lower level does not record its machine.
+func (a *API) mayRegisterEarly(q *pb.RegisterRequest, level uint32) bool {
+	if q == nil || a.cfg.Group().Led < SettleTime {
+		return false
+	}
+	return level >= firstLockLevel || q.GetFirstLock() == nil
+}
