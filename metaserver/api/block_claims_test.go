@@ -19,7 +19,7 @@ func TestUnsealedClaims(t *testing.T) {
 		believed bool
 		kind     protocol.Kind
 	}{
-		{"an earlier build", "me", dispatch.Sighting{Known: true, Reachable: true}, true, 0},
+		{"a node that requires no passes yet", "me", dispatch.Sighting{Known: true, Reachable: true}, true, 0},
 		{"a node that seals", "me", dispatch.Sighting{Known: true, Reachable: true, SealsClaims: true}, false, 0},
 		{"not heard from yet", "me", dispatch.Sighting{Reachable: true}, false, protocol.Unavailable},
 		{"silent", "me", dispatch.Sighting{}, false, 0},
