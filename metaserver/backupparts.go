@@ -23,7 +23,7 @@ const (
 )
 
 // OpenBackupParts takes a snapshot on the member that q names, which may be this server. The error is NotFound if that
-// member has left the group, or cannot send its parts because of its release.
+// member has left the group.
 func (s *Server) OpenBackupParts(ctx context.Context, q backupparts.Request) (*backupparts.Reader, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	stream := &partsStream{cancel: cancel}

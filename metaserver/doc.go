@@ -23,7 +23,7 @@
 // [Run] rebuilds a server whose metadata is damaged from the other members (selfrepair.go).
 //
 // A server with Config.Machine votes only if the leader decides so (package internal/suffrage).
-// [Wanted] says how many such servers a machine should run. One that is no longer needed ends
+// [WantedInZones] says how many such servers a machine should run. One that is no longer needed ends
 // with [ErrRemoved].
 //
 // Invariants, by name:

@@ -24,6 +24,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
 	"github.com/ashlar/ashlar/protocol/trust"
+	"github.com/ashlar/ashlar/protocol/trust/join"
 )
 
 const (
@@ -280,7 +281,7 @@ func TestRecoveryKeyOpensASurvivor(t *testing.T) {
 	if err := errors.Join(issued, named, opened, read, inspected); err != nil || len(members.Members) != 2 {
 		t.Fatalf("%d members: %v", len(members.Members), err)
 	}
-	if _, err := trust.OpenFiles(metaserver.CertificateIn(folder.Dir), nil); !errors.Is(err, atrest.ErrLocked) {
+	if _, err := trust.OpenFiles(join.Names(filepath.Join(folder.Dir, join.FileName)), nil); !errors.Is(err, atrest.ErrLocked) {
 		t.Errorf("the certificate without a key: %v", err)
 	}
 

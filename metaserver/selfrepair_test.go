@@ -165,7 +165,7 @@ func TestDamagedMemberIsNotRebuilt(t *testing.T) {
 	}{
 		"without a quorum": {func(g *keyedGroup, _ metaserver.Config) { g.stop(2) }, "was not rebuilt"},
 		"after its removal": {func(g *keyedGroup, first metaserver.Config) {
-			old, _ := metaserver.ReadGroup(first.Dir)
+			old, _ := (metaserver.Folder{Dir: first.Dir}).ReadGroup()
 			g.mustCall(protocol.PathMemberRemove, &pb.MemberRemoveRequest{Id: old.Self, AcceptRisk: true}, &pb.MemberRemoveAnswer{})
 		}, "was removed"},
 		"while it has its old id": {func(_ *keyedGroup, first metaserver.Config) {

@@ -92,14 +92,5 @@ func (f Folder) IssueAdmin() (*join.File, error) {
 	return credentials.IssueAdmin(credentials.Folder{Dir: f.Dir, Key: folder.Key()})
 }
 
-// ReadGroup is [Folder.ReadGroup] for an unencrypted folder.
-func ReadGroup(dir string) (Group, error) { return Folder{Dir: dir}.ReadGroup() }
-
-// Inspect is [Folder.Inspect] for an unencrypted folder.
-func Inspect(dir string, look func(state.Reader) error) error { return Folder{Dir: dir}.Inspect(look) }
-
-// CertificateIn is [Folder.Certificate] for an unencrypted folder.
-func CertificateIn(dir string) trust.Files { return join.Names(filepath.Join(dir, join.FileName)) }
-
 // IssueAdmin is [Folder.IssueAdmin] for an unencrypted folder.
 func IssueAdmin(dir string) (*join.File, error) { return Folder{Dir: dir}.IssueAdmin() }

@@ -26,17 +26,11 @@ const (
 	stepTimeout = 30 * time.Second
 )
 
-// Wanted returns how many metaservers the machine with this label (Config.Machine) should run,
-// each on a disk of its own: 0, 1 or 3. members is the leader's list. A machine that runs more
-// leaves them running: the leader retires them, and they end with ErrRemoved.
+// WantedInZones returns how many metaservers the machine with this label (Config.Machine) should run, each on a disk of
+// its own: 0, 1 or 3. members is the leader's list. A machine that runs more leaves them running: the leader retires
+// them, and they end with ErrRemoved.
 //
-// Wanted takes each machine for a zone of its own. [WantedInZones] does not.
-func Wanted(members []*pb.MetaMember, machine string) int {
-	return WantedInZones(members, nil, machine)
-}
-
-// WantedInZones is [Wanted] for machines that may share zones. A machine is in the zone of its nodes. A zone without a
-// voter also runs a metaserver while another zone has several.
+// A machine is in the zone of its nodes. A zone without a voter also runs a metaserver while another zone has several.
 func WantedInZones(members []*pb.MetaMember, nodes []*pb.BlockNode, machine string) int {
 	var known []suffrage.Member
 	for _, m := range members {

@@ -112,7 +112,7 @@ func TestVotersFollowMachines(t *testing.T) {
 	g.add("c")
 	g.awaitRoles("a b c")
 	g.awaitRemoved(extra)
-	if n := metaserver.Wanted(g.status().GetMembers(), "d"); n != 0 {
+	if n := metaserver.WantedInZones(g.status().GetMembers(), nil, "d"); n != 0 {
 		t.Errorf("a fourth machine should run %d metaservers", n)
 	}
 
@@ -120,7 +120,7 @@ func TestVotersFollowMachines(t *testing.T) {
 	g.stop(keeper)
 	g.mustCall(protocol.PathMemberRemove, &pb.MemberRemoveRequest{Id: lost}, &pb.MemberRemoveAnswer{})
 	wait.Until(t, "one of two machines votes", func() bool { return slices.Contains([]string{"[b] c", "[c] b"}, g.roles()) })
-	if n := metaserver.Wanted(g.status().GetMembers(), "d"); n != 1 {
+	if n := metaserver.WantedInZones(g.status().GetMembers(), nil, "d"); n != 1 {
 		t.Errorf("a fourth machine should run %d metaservers", n)
 	}
 	g.add("d")
@@ -135,11 +135,11 @@ func TestASpareTakesTheVoteOfAnAwayMachine(t *testing.T) {
 	g.put("before")
 	g.stop(2)
 	wait.Until(t, "c is silent", func() bool { return slices.ContainsFunc(g.status().GetMembers(), (*pb.MetaMember).GetSilent) })
-	if n := metaserver.Wanted(g.status().GetMembers(), "d"); n != 0 {
+	if n := metaserver.WantedInZones(g.status().GetMembers(), nil, "d"); n != 0 {
 		t.Errorf("a short outage asks for %d spare metaservers", n)
 	}
 	g.mustCall(protocol.PathWorkSet, &pb.WorkSetRequest{DownAfterMs: new(uint64(1000)), AwayAfterMs: new(uint64(1000))}, &pb.WorkSetAnswer{})
-	wait.Until(t, "a spare is wanted", func() bool { return metaserver.Wanted(g.status().GetMembers(), "d") == 1 })
+	wait.Until(t, "a spare is wanted", func() bool { return metaserver.WantedInZones(g.status().GetMembers(), nil, "d") == 1 })
 	if got := g.roles(); got != "a b c" {
 		t.Errorf("without a spare, the roles are %s", got)
 	}
@@ -205,7 +205,7 @@ func TestLosslessRecovery(t *testing.T) {
 	for i := range g.servers {
 		g.stop(i)
 	}
-	if group, err := metaserver.ReadGroup(g.configs[1].Dir); err != nil || len(group.Members) != 3 {
+	if group, err := (metaserver.Folder{Dir: g.configs[1].Dir}).ReadGroup(); err != nil || len(group.Members) != 3 {
 		t.Fatalf("%+v, %v", group, err)
 	}
 	g.expectLossy(1, "the non-voter at")

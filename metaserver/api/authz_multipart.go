@@ -10,9 +10,9 @@ import (
 	"github.com/ashlar/ashlar/protocol/access"
 )
 
-// Multipart uploads are stored in protocol.GatewayBucket, to which the key of an old gateway has full access. This file
-// keeps such a key from bypassing the access rules of an upload's target bucket. The key may still list all uploads,
-// because an old gateway deletes the parts whose upload record it does not see.
+// Multipart uploads are stored in protocol.GatewayBucket, which a key with a wildcard grant can reach. This file keeps
+// such a key from bypassing the access rules of an upload's target bucket. The key may still list all uploads, because a
+// gateway that runs under it deletes the parts whose upload record it does not see.
 
 // maxSearchedUploads bounds the upload records that are read to authorize a request on a part. Beyond the limit, the
 // request needs access to the whole bucket.

@@ -78,7 +78,7 @@ func startDocs(t *testing.T, open func(state.Table) (*state.Machine, error)) (*o
 		t.Fatal(err)
 	}
 	l.mustApply(t, &record.Command{Body: &record.Command_Bootstrap{Bootstrap: &record.Bootstrap{
-		Cluster: slices.Repeat([]byte{1}, 16), Settings: &record.Settings{Redundancy: 1, Quorum: 1, FeatureLevel: 3},
+		Cluster: slices.Repeat([]byte{1}, 16), Settings: &record.Settings{Redundancy: 1, Quorum: 1, FeatureLevel: state.FeatureLevel},
 	}}})
 	l.mustApply(t, &record.Command{Body: &record.Command_CreateBucket{CreateBucket: &pb.BucketCreateRequest{
 		Bucket: "docs", Change: &pb.BucketChange{Versioning: pb.Versioning_VERSIONING_ENABLED, ObjectLock: true},

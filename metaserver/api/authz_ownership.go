@@ -34,7 +34,7 @@ func (d *decider) chooseOwner(q *pb.CommitRequest, at *pb.Attributes, rules *acc
 }
 
 // mayNameOwners reports whether the caller may create buckets and objects for other owners. This requires write access
-// to protocol.GatewayBucket, as it did at cluster feature level 2.
+// to protocol.GatewayBucket.
 func (d *decider) mayNameOwners() bool {
 	q := access.Request{Action: access.PutObject, Bucket: protocol.GatewayBucket, IsPrefix: true}
 	return d.caller.via == nil && access.Decide(&d.caller.Principal, q, &access.Bucket{Owner: protocol.DefaultOwner}, nil).Allowed

@@ -10,9 +10,9 @@ import (
 	"github.com/ashlar/ashlar/protocol/access"
 )
 
-// A wildcard grant reaches protocol.GatewayBucket, for the sake of old gateways. The cluster also keeps records there, which
-// decide what `ashlar doctor` reports and what a move from MinIO serves. Only their authors may change them. The
-// records of exports and of leading slashes are not listed, because keys with wildcard grants have always written those.
+// A wildcard grant reaches protocol.GatewayBucket, so that a gateway can run under such a key. The cluster also keeps
+// records there, which decide what `ashlar doctor` reports and what a move from MinIO serves. Only their authors may change
+// them. The records of exports and of leading slashes are not listed, because keys with wildcard grants write those.
 var recordKinds = []struct {
 	prefix string
 	// isOfGateways admits gateways as well as operators.

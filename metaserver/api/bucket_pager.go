@@ -57,7 +57,7 @@ func (d *decider) seesName(bucket string) (bool, error) {
 	return err == nil && d.caller.Sees(bucket, rules.Owner) && !d.isHiddenInMinIO(bucket), err
 }
 
-// listBucketNames serves the older form of the list of buckets.
+// listBucketNames responds to a listing of objects that names no bucket.
 func (d *decider) listBucketNames(r state.Reader, q *pb.ListRequest) (ans *pb.ListAnswer, err error) {
 	pager := bucketPager[string]{name: itself}
 	pager.read = func(after string, limit uint32) (_ []string, _ string, err error) {

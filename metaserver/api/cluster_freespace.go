@@ -15,9 +15,6 @@ import (
 // capacity, however much the others have free. Fallback nodes accept blocks after that, but not with the spread that
 // the layout guarantees.
 
-// formerReservePercent is the default space reserve of older blockservers, which do not report their usable space.
-const formerReservePercent = 7
-
 // readFreeSpace computes the remaining capacity from the nodes' reports to this leader.
 func (a *API) readFreeSpace(r state.Reader, _ struct{}) (*pb.FreeSpace, error) {
 	placing, err := state.ReadPlacing(r)
@@ -149,9 +146,6 @@ func (d *disksOfNodes) add(node uint32, disks []*pb.DiskStatus) {
 	}
 	for _, disk := range disks {
 		room := disk.GetRoom()
-		if room == nil {
-			room = estimateUsableSpace(disk)
-		}
 		f := d.byID[room.GetFileSystem()]
 		if f == nil || room.GetFileSystem() == 0 {
 			f = &fileSystem{free: math.MaxUint64, room: math.MaxUint64, roomOfNode: map[uint32]uint64{}}
@@ -168,16 +162,6 @@ func (d *disksOfNodes) add(node uint32, disks []*pb.DiskStatus) {
 		}
 		f.roomOfNode[node] += room.GetBytes() - min(margin, room.GetBytes())
 	}
-}
-
-// estimateUsableSpace estimates the usable space of a blockserver whose release does not report it.
-func estimateUsableSpace(disk *pb.DiskStatus) *pb.DiskRoom {
-	free := disk.GetFreeBytes()
-	room := &pb.DiskRoom{FileSystemFreeBytes: free, ReserveBytes: disk.GetCapacityBytes() / 100 * formerReservePercent}
-	if !disk.GetFull() {
-		room.Bytes = free - min(room.ReserveBytes, free)
-	}
-	return room
 }
 
 func (d *disksOfNodes) sumFree() (sum uint64) {

@@ -32,7 +32,6 @@ func TestWhatFits(t *testing.T) {
 		"two folders of one disk":   {nodes{{folder(1, 500), folder(1, 500)}, {folder(3, 9000)}}, each, 9500, 400, 1},
 		"a full node without share": {nodes{{folder(1, 100)}, {folder(2, 600)}}, map[uint32]float64{2: 1}, 700, 500, 2},
 		"a full node":               {nodes{{folder(1, 900)}, {folder(2, 100)}}, each, 1000, 0, 2},
-		"an earlier release":        {nodes{{{CapacityBytes: 1000, FreeBytes: 570}}, {folder(2, 9000)}}, each, 9570, 500, 1},
 	} {
 		var d disksOfNodes
 		for i, disks := range c.nodes {

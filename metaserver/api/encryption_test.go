@@ -23,7 +23,7 @@ func TestMissingDiskDelaysRequiredEncryption(t *testing.T) {
 		t.Fatal(err)
 	}
 	log.mustApply(t, &record.Command{Body: &record.Command_Bootstrap{Bootstrap: &record.Bootstrap{
-		Cluster: id, Settings: &record.Settings{Redundancy: 1, Quorum: 1, FeatureLevel: state.EncryptionLevel},
+		Cluster: id, Settings: &record.Settings{Redundancy: 1, Quorum: 1, FeatureLevel: state.FeatureLevel},
 	}}})
 	node := log.mustApply(t, &record.Command{Body: &record.Command_Register{Register: &pb.RegisterRequest{
 		Identity: id, Start: id, Address: "127.0.0.1:1", Disks: []*pb.DiskInfo{{Disk: id, CapacityBytes: 1 << 30}}, Encryption: encrypted,

@@ -66,7 +66,7 @@ func TestAGatewayGetsItsKeyBackWithItsFirstRequest(t *testing.T) {
 		must(nil, err)
 		log := &applyingLog{table: rows, machine: machine}
 		must(log.Propose(ctx, &record.Command{Body: &record.Command_Bootstrap{Bootstrap: &record.Bootstrap{
-			Cluster: []byte("sixteen bytes id"), Settings: &record.Settings{Redundancy: 1, Quorum: 1, FeatureLevel: 9},
+			Cluster: []byte("sixteen bytes id"), Settings: &record.Settings{Redundancy: 1, Quorum: 1, FeatureLevel: state.FeatureLevel},
 		}}}))
 		a := New(Config{Log: log, Group: func() Group { return Group{} }, Now: func() time.Time { return now }, Metrics: NewMetrics(prometheus.NewRegistry())})
 		must(nil, a.CreateGatewayKey(ctx, id, "gateway web"))

@@ -125,7 +125,7 @@ func (l *gatewayList) add(sender *access.Principal, q *pb.GatewaysRequest, recor
 	if !isOfOperator {
 		q.Report.S3Url, q.Report.HasPublicUrl, q.Report.ConsoleListenerUrl = "", false, ""
 	}
-	isSeparate := q.GetIsSeparate() && gatewayrecord.IsID(name.id) // Releases before 0.8 send ids of another form.
+	isSeparate := q.GetIsSeparate() && gatewayrecord.IsID(name.id)
 	lacksRecord := isSeparate && !slices.Contains(records, name.id)
 	own := knownGateway{first: now, isNew: lacksRecord}
 	if former := view.byID[name.id]; former != nil {

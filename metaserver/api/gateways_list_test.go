@@ -30,7 +30,7 @@ func TestWhichGatewaysAreMissed(t *testing.T) {
 		"a new leader waits for reports":  {"+a ....... E", ""},
 		"a pod moves during an election":  {"+a !a E . +b ......", ""},
 		"or just before one":              {"+a !a . +b . E .......", ""},
-		"release 0.7 is never missed":     {"+old !old .......", ""},
+		"a malformed id is never missed":  {"+old !old .......", ""},
 		"nor is that of `ashlar server`":  {"+server !server .......", ""},
 		"the replacement starts first":    {"+a ...... +b .. !a .......", ""},
 		"it replaces only one":            {"+a +b ...... +c .. !a !b .......", "b"},

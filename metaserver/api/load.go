@@ -113,7 +113,7 @@ func (a *API) noteGateway(ctx context.Context, isOld bool) {
 	a.load.NoteActive(rpc.Caller(ctx), isOld, time.Now())
 }
 
-// keySigning serves gateways that do not delegate authorization, such as those of release 0.2.
+// keySigning serves gateways that do not delegate authorization.
 func (a *API) keySigning(ctx context.Context, q *pb.KeySigningRequest) (*pb.KeySigningAnswer, error) {
 	resp, err := a.keys.Signing(ctx, q)
 	if err == nil {

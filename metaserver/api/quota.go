@@ -72,7 +72,7 @@ func (a *API) quotaCheck(ctx context.Context, q *pb.QuotaCheckRequest) (*pb.Quot
 		d := deciderOf(ctx)
 		ans, err := &pb.QuotaCheckAnswer{}, error(nil)
 		if q.GetReservation() == nil || q.GetSize() > 0 && !d.hidesUsage {
-			ans, err = state.CheckQuotaFor(r, q, d.caller.Owner)
+			ans, err = state.CheckQuota(r, q, d.caller.Owner)
 		}
 		if err == nil && q.GetReservation() != nil {
 			ans.Conflict, err = a.reserveQuota(r, q, d.hidesUsage)

@@ -7,13 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/ashlar/ashlar/internal/block/blockzstd"
 	"github.com/ashlar/ashlar/internal/block/parity"
-	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
-	"google.golang.org/protobuf/proto"
 )
 
 // checksummedStripe returns a stripe that its gateway calls verified. fault is added to its parity.
@@ -63,24 +63,5 @@ func TestLeaderVerifiesParity(t *testing.T) {
 	a.refusedParity.addTo(status)
 	if protocol.KindOf(err) != protocol.ClaimsRefused || len(protocol.AsError(err).Refused) != 2 || status.WrongParity.GetStripes() != 1 {
 		t.Errorf("wrong parity gives %v, and is counted as %v", err, status.WrongParity)
-	}
-}
-
-func TestParityFormatAwaitsAllServers(t *testing.T) {
-	formats := map[protocol.NodeID]uint32{1: parity.RawFormat}
-	a := &API{cfg: Config{Observed: func(n protocol.NodeID) dispatch.Sighting { return dispatch.Sighting{ParityFormat: formats[n]} }}}
-	for _, c := range []struct {
-		atLevel bool
-		oldNode pb.NodeState
-		want    uint32
-	}{
-		{true, pb.NodeState_NODE_STATE_DOWN, 0},
-		{false, pb.NodeState_NODE_STATE_REMOVED, 0},
-		{true, pb.NodeState_NODE_STATE_REMOVED, parity.RawFormat},
-	} {
-		l := &pb.Layout{VerifiesParity: c.atLevel, Nodes: []*pb.BlockNode{{Node: 1}, {Node: 2, State: c.oldNode}}}
-		if a.offerParityFormat(l); l.ParityFormat != c.want {
-			t.Errorf("%+v: format %d", c, l.ParityFormat)
-		}
 	}
 }

@@ -307,8 +307,17 @@ func (n *node) acknowledge(o *pb.Order, outcome pb.Outcome) *pb.OrderAnswer {
 	}}
 }
 
-// ReadInventoryPage implements dispatch.Nodes. A page has three entries.
-func (b *bed) ReadInventoryPage(_ context.Context, addr string, after protocol.Hash) (*pb.InventoryPage, error) {
+// QueryInventory lists the files with their headers. The scrubber has verified none.
+func (b *bed) QueryInventory(_ context.Context, addr string, q *pb.InventoryRequest) (*pb.InventoryPage, error) {
+	if q.Kind == pb.InventoryRequest_SCRUBBED {
+		return &pb.InventoryPage{}, nil
+	}
+	return b.listFiles(addr, q), nil
+}
+
+// listFiles returns a page of three entries.
+func (b *bed) listFiles(addr string, q *pb.InventoryRequest) *pb.InventoryPage {
+	after, _ := protocol.HashFromBytes(q.After)
 	n := b.nodeAt(addr)
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -327,5 +336,5 @@ func (b *bed) ReadInventoryPage(_ context.Context, addr string, after protocol.H
 		page.Items = page.Items[:3]
 		page.Next = page.Items[2].Hash
 	}
-	return page, nil
+	return page
 }

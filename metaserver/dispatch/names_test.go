@@ -42,12 +42,11 @@ func startNamesBed(t *testing.T, blocks int) *namesBed {
 	return b
 }
 
-func (b *namesBed) QueryInventory(ctx context.Context, addr string, q *pb.InventoryRequest) (*pb.InventoryPage, error) {
+func (b *namesBed) QueryInventory(_ context.Context, addr string, q *pb.InventoryRequest) (*pb.InventoryPage, error) {
 	if b.fails.Load() {
 		return nil, protocol.Errorf(protocol.Disk, "a folder cannot be read")
 	}
-	after, _ := protocol.HashFromBytes(q.After)
-	page, err := b.ReadInventoryPage(ctx, addr, after)
+	page := b.listFiles(addr, q)
 	page.Busy = b.busy.Load()
 	switch n := b.nodeAt(addr); q.Kind {
 	case pb.InventoryRequest_NAMES:
@@ -57,7 +56,7 @@ func (b *namesBed) QueryInventory(ctx context.Context, addr string, q *pb.Invent
 		if time.Sleep(time.Duration(b.pageTime.Load())); n.id == 1 {
 			b.spent.Add(b.pageTime.Load())
 		}
-		return page, err
+		return page, nil
 	case pb.InventoryRequest_CHOSEN:
 		// The time for the page ends after one header.
 		page.Items, page.Next = nil, q.Hashes[:protocol.HashSize]
@@ -72,7 +71,7 @@ func (b *namesBed) QueryInventory(ctx context.Context, addr string, q *pb.Invent
 		}
 	}
 	b.headers.Add(int64(len(page.Items)))
-	return page, err
+	return page, nil
 }
 
 func TestRoutineInventoryReadsTheHeadersOfStrays(t *testing.T) {

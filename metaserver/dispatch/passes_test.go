@@ -113,8 +113,10 @@ func (v scanCounter) Scan(lower, upper []byte, fn func(key, value []byte) bool) 
 	})
 }
 
-// ReadInventoryPage implements dispatch.Nodes.
-func (b *passBed) ReadInventoryPage(ctx context.Context, addr string, after protocol.Hash) (*pb.InventoryPage, error) {
+func (b *passBed) QueryInventory(ctx context.Context, addr string, q *pb.InventoryRequest) (*pb.InventoryPage, error) {
+	if q.Kind == pb.InventoryRequest_SCRUBBED {
+		return b.bed.QueryInventory(ctx, addr, q)
+	}
 	if b.disturb != nil {
 		if err := b.disturb(addr); err != nil {
 			return nil, err
@@ -127,7 +129,7 @@ func (b *passBed) ReadInventoryPage(ctx context.Context, addr string, after prot
 			return nil, ctx.Err()
 		}
 	}
-	return b.bed.ReadInventoryPage(ctx, addr, after)
+	return b.bed.QueryInventory(ctx, addr, q)
 }
 
 // Propose implements dispatch.Log. It checks that no node is trusted while it has a suspect copy.

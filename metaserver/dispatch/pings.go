@@ -83,12 +83,8 @@ type Sighting struct {
 	SealsClaims bool
 	// AcceptsPlain means that the node has TLS, and accepts clients without it too.
 	AcceptsPlain bool
-	// LacksPieces is set if the node has responded, and its release does not support erasure coding operations.
-	LacksPieces bool
 	// memory is the node's limit for blocks in flight, in bytes.
 	memory uint64
-	// ParityFormat is the highest parity format that the node has reported, or 0.
-	ParityFormat uint32
 	// Release is the software release that the node reports.
 	Release string
 	// supportedLevel is the highest feature level of that release.
@@ -116,7 +112,7 @@ type Sighting struct {
 func (s *Sighting) update(st *pb.BlockserverStatus) {
 	s.Scrub, s.SealsClaims, s.Acks, s.Devices, s.Disks = nil, st.GetSealsClaims(), 0, nil, nil
 	s.Known, s.Used, s.Free, s.Full, s.BadDisks, s.FullDisks, s.SharedDisks = true, 0, 0, len(st.GetDisks()) > 0, 0, 0, 0
-	s.LacksPieces, s.ParityFormat, s.Release = !st.GetMakesPieces(), st.GetParityFormat(), st.GetRelease()
+	s.Release = st.GetRelease()
 	s.supportedLevel, s.memory, s.AcceptsPlain = st.GetSupportedLevel(), st.GetMemoryBytes(), st.GetAcceptsPlain()
 	s.FailedDisks = nil
 	s.updateEncryption(st)
@@ -154,7 +150,7 @@ func (s *Sighting) Describe(n *pb.BlockNode) {
 	n.SharedDisks = uint32(s.SharedDisks)
 	n.Slow, n.WhySlow = s.avoided, s.whySlow
 	if s.Known {
-		n.UsedBytes, n.Scrub, n.MakesPieces = s.Used, s.Scrub, !s.LacksPieces
+		n.UsedBytes, n.Scrub, n.MakesPieces = s.Used, s.Scrub, true
 		n.MemoryBytes = s.memory
 		s.describeEncryption(n)
 		s.inventory.describe(n)
@@ -383,8 +379,7 @@ func (l *leading) pingNode(ctx context.Context, p ping) {
 		l.StartRound()
 	}
 	if err == nil && p.firstLock != nil && st.GetFirstLock() == nil && st.GetRegistered() && l.cfg.TellFirstLock != nil {
-		// Tell the node that the cluster uses object lock. Errors are ignored: the next ping retries, and blockservers
-		// of earlier releases do not support the request.
+		// Tell the node that the cluster uses object lock. Errors are ignored, because the next ping retries.
 		_ = l.cfg.TellFirstLock(ctx, p.address, p.firstLock)
 	}
 	changed, reachable := l.sight.endPing(p.node, st, err, l.cfg.Now())

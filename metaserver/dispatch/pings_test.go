@@ -83,7 +83,7 @@ func TestSightingTells(t *testing.T) {
 		{"none works", []*pb.DiskStatus{broken}, Sighting{Known: true, Used: 5, Full: true, BadDisks: 1, FailedDisks: failed}},
 	} {
 		got := Sighting{Used: 1, Free: 1}
-		got.update(&pb.BlockserverStatus{Disks: tc.disks, MakesPieces: true})
+		got.update(&pb.BlockserverStatus{Disks: tc.disks})
 		working := tc.disks[:len(tc.disks)-got.BadDisks]
 		if len(got.Devices) != len(working) || !slices.Equal(got.Disks, working) {
 			t.Errorf("%s: %d devices, and the disks %v", tc.name, len(got.Devices), got.Disks)

@@ -192,7 +192,7 @@ func (l *leading) advanceRiskScan(r state.Reader, s *riskScan, losses int) (more
 			return false, err
 		}
 	}
-	s.after, more, err = s.counted.AddBlocksExcept(r, &obs, s.after, riskPage, s.ofBackups)
+	s.after, more, err = s.counted.AddBlocks(r, &obs, s.after, riskPage, s.ofBackups)
 	s.worked += time.Since(begun)
 	if err == nil && more {
 		return true, nil
@@ -233,7 +233,7 @@ func (l *leading) currentRisk(r state.Reader) (now schedule.Risk, isListed bool,
 		if err != nil {
 			return now, false, err
 		}
-		if _, more, err := now.AddBlocksExcept(r, &obs, protocol.Hash{}, riskPage, ofBackups); err != nil || !more {
+		if _, more, err := now.AddBlocks(r, &obs, protocol.Hash{}, riskPage, ofBackups); err != nil || !more {
 			return now, false, err
 		}
 	}

@@ -21,8 +21,6 @@ import (
 type halfBrokenNodes struct {
 	dispatch.Nodes
 	isBroken atomic.Bool
-	// hasOldPeers means that all nodes but the first run release 0.6.
-	hasOldPeers bool
 	// orders returns the error of each batch.
 	orders func(addr string) error
 	// link returns the error of a probe between two nodes, or between the leader and a node if peer is empty.
@@ -69,12 +67,6 @@ func TestOnlyANodeThatTakesNoCopiesIsUnreachable(t *testing.T) {
 			&halfBrokenNodes{link: func(addr, peer string) error { return failIf(addr == victim && peer != "", protocol.Unavailable) }},
 			advice.SilenceNoCopies,
 		},
-		"its peers cannot probe each other": {
-			&halfBrokenNodes{
-				hasOldPeers: true,
-				link:        func(addr, peer string) error { return failIf(addr == victim && peer != "", protocol.Unavailable) },
-			}, "",
-		},
 		"it is busy": {
 			&halfBrokenNodes{
 				orders: func(addr string) error { return failIf(addr == victim, protocol.Busy) },
@@ -99,10 +91,7 @@ func TestOnlyANodeThatTakesNoCopiesIsUnreachable(t *testing.T) {
 						if addr == victim {
 							time.Sleep(time.Millisecond) // its peers respond first, because only one batch fails
 						}
-						if nodes.hasOldPeers && addr != victim {
-							return &pb.BlockserverStatus{SupportedLevel: 6}, nil
-						}
-						return &pb.BlockserverStatus{SupportedLevel: 7}, nil
+						return &pb.BlockserverStatus{}, nil
 					},
 				})
 				b.runDispatcher(d, 1)

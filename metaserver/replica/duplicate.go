@@ -179,10 +179,8 @@ func (g *processGuard) judge(p link.Peer, earlier error) (lasts bool, err error)
 	mayBePaused := g.noteSilence(recorded, recorded != "" && err != nil && !isVacated(err))
 	switch {
 	case err != nil:
-	case there.Process == p.Process, !p.IsDescribed() && !there.IsDescribed():
+	case there.Process == p.Process:
 		return false, nil
-	case !p.IsDescribed():
-		return false, &link.Duplicate{ID: p.ID, Original: recorded, Copy: "an unknown address (it runs an earlier release)"}
 	default:
 		// If this member lags, p may really have moved, and the process at the recorded address may be the stale one.
 		mayHaveMoved := p.Recorded && p.Configuration > there.Configuration
@@ -191,7 +189,7 @@ func (g *processGuard) judge(p link.Peer, earlier error) (lasts bool, err error)
 	}
 	servers := r.servers()
 	switch {
-	case p.IsDescribed() && p.Address != recorded && p.Address == addressIn(servers, p.ID):
+	case p.Address != recorded && p.Address == addressIn(servers, p.ID):
 		return false, nil // its move has arrived during the probe
 	case earlier != nil:
 		return true, earlier
@@ -207,7 +205,7 @@ func (g *processGuard) judge(p link.Peer, earlier error) (lasts bool, err error)
 			return true, errNoMember(p)
 		}
 	}
-	if mayBePaused && p.IsDescribed() && p.Address != recorded {
+	if mayBePaused && p.Address != recorded {
 		return false, protocol.Errorf(protocol.Unavailable, "metaserver %s may move to %s when %s has been silent for %v",
 			p.ID, p.Address, recorded, silentBeforeMove*r.cfg.Pace)
 	}

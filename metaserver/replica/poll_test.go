@@ -42,7 +42,7 @@ func TestAMarkWithoutAnIndexIsAnEarlierOne(t *testing.T) {
 func TestOnlyVotersAreCounted(t *testing.T) {
 	t.Parallel()
 	x, y := link.Mark{Index: 1}, link.Mark{Index: 1, Digest: protocol.Hash{1}}
-	p := poll{said: map[string]link.Mark{"a": x, "b": y, "c": y}, mute: map[string]bool{"d": true}}
+	p := poll{said: map[string]link.Mark{"a": x, "b": y, "c": y}}
 	servers := func(voters ...string) (all []raft.Server) {
 		for _, id := range voters {
 			all = append(all, raft.Server{ID: raft.ServerID(id)})
@@ -57,7 +57,7 @@ func TestOnlyVotersAreCounted(t *testing.T) {
 	}{
 		{[]string{"a", "b", "c"}, 0, y, true, true},
 		{[]string{"a", "b", "e"}, 1, link.Mark{}, false, true}, // c is not a voter any more
-		{[]string{"a", "d", "e"}, 1, link.Mark{}, false, false},
+		{[]string{"a", "d", "e"}, 2, link.Mark{}, false, false},
 		{[]string{"a"}, 0, x, true, false},
 		{nil, 0, link.Mark{}, false, false},
 	} {

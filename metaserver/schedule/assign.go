@@ -210,8 +210,8 @@ func (p *planner) usableFreeNodes(s *stripe) []uint32 {
 	return slices.DeleteFunc(p.placing.FreeNodes(s.Stripe), func(node uint32) bool { return !p.makesPieces(node) })
 }
 
-// makesPieces reports whether the node is reachable and supports erasure coding orders.
+// makesPieces reports whether the node is a member that responds steadily.
 func (p *planner) makesPieces(node uint32) bool {
 	n := p.obs.node(node)
-	return n != nil && n.Reachable && !n.Flaps && !n.LacksPieces && p.isMember(node)
+	return n != nil && n.Reachable && !n.Flaps && p.isMember(node)
 }

@@ -24,7 +24,7 @@ func TestLostDisk(t *testing.T) {
 		"the other is rolled back":   {starts{{99}}, nil, 1},
 		"it was rolled back before":  {starts{{99, 100}, {99}}, nil, 1},
 		"it is rolled back later":    {starts{{100}, {99}}, nil, 1},
-		"an earlier release":         {starts{{100}}, func(p *pb.InventoryPage) { p.UnchangedBelow = nil }, 1},
+		"no mark of unchanged files": {starts{{100}}, func(p *pb.InventoryPage) { p.UnchangedBelow = nil }, 1},
 		"the file may be new":        {starts{{100}}, func(p *pb.InventoryPage) { p.UnchangedBelow = p.Items[0].Version }, 1},
 		"an older file of the block": {starts{{100}}, func(p *pb.InventoryPage) { p.Items[0].Version.Counter-- }, 1},
 		"a newer file of the block":  {starts{{100}}, func(p *pb.InventoryPage) { p.Items[0].Version.Counter++ }, 1},

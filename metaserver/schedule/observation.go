@@ -77,8 +77,6 @@ type Node struct {
 	RecopyLacksSpace bool
 	// Missing says that the node reports that it runs without one of its disks.
 	Missing bool
-	// LacksPieces means that the node's release does not support erasure coding orders.
-	LacksPieces bool
 	// FreeSlots is how many more orders the node accepts now.
 	FreeSlots int
 }

@@ -151,13 +151,11 @@ func (p *planner) whyNoPiece(s *stripe) reason {
 
 // whyNodesTakeNoPiece names the nodes that take no new shard, or returns no text if all do.
 func (p *planner) whyNodesTakeNoPiece(nodes []uint32, freesSpace bool) reason {
-	var silent, old, filled []uint32
+	var silent, filled []uint32
 	for _, node := range nodes {
 		switch n := p.obs.node(node); {
 		case n == nil || !n.Reachable || n.Flaps:
 			silent = append(silent, node)
-		case n.LacksPieces:
-			old = append(old, node)
 		case n.lacksSpaceFor(freesSpace):
 			filled = append(filled, node)
 		}
@@ -169,8 +167,6 @@ func (p *planner) whyNodesTakeNoPiece(nodes []uint32, freesSpace bool) reason {
 	switch {
 	case len(silent) > 0:
 		return reason{text: "these nodes do not respond: " + list(silent)}
-	case len(old) > 0:
-		return reason{text: "these nodes run a release without erasure coding: " + list(old)}
 	case len(filled) > 0:
 		return describeFullNodes(list(filled))
 	}

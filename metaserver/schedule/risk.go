@@ -24,14 +24,9 @@ type Risk struct {
 	AtMost bool
 }
 
-// AddBlocks scans up to scan block records with hashes above after, and adds the blocks at risk to k. It returns the
-// last hash read, and whether there may be more.
-func (k *Risk) AddBlocks(r state.Reader, obs *Observation, after protocol.Hash, scan int) (last protocol.Hash, more bool, err error) {
-	return k.AddBlocksExcept(r, obs, after, scan, nil)
-}
-
-// AddBlocksExcept is AddBlocks without the blocks for which omitted is true, as long as they are lost.
-func (k *Risk) AddBlocksExcept(
+// AddBlocks scans up to scan block records with hashes above after, and adds the blocks at risk to k, except lost ones
+// that are in omitted. It returns the last hash read, and whether there may be more.
+func (k *Risk) AddBlocks(
 	r state.Reader, obs *Observation, after protocol.Hash, scan int, omitted map[protocol.Hash]bool,
 ) (last protocol.Hash, more bool, err error) {
 	p, err := readPlanningState(r)

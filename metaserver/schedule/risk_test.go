@@ -36,7 +36,7 @@ func TestAtRisk(t *testing.T) {
 		var after protocol.Hash
 		for more := true; more; {
 			var err error
-			if after, more, err = got.AddBlocks(b.table, &obs, after, 1); err != nil {
+			if after, more, err = got.AddBlocks(b.table, &obs, after, 1, nil); err != nil {
 				t.Fatal(err)
 			}
 		}

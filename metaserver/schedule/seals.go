@@ -90,7 +90,9 @@ func (p *planner) isHopeless(s *stripe, w state.DueWork) bool {
 	onlyParityLacks := !slices.ContainsFunc(s.Pieces[:s.code.Data()], func(piece *record.Piece) bool { return !slices.Contains(wanted, piece.Node) })
 	return slices.ContainsFunc(free, func(node uint32) bool {
 		n := p.obs.node(node)
-		return n != nil && n.Reachable && (n.lacksSpaceFor(freesSpace) || n.LacksPieces) || node == s.Surveyor && onlyParityLacks && w.Lane == state.SealLacking
+		isFull := n != nil && n.Reachable && n.lacksSpaceFor(freesSpace)
+		lacksItsParity := node == s.Surveyor && onlyParityLacks && w.Lane == state.SealLacking
+		return isFull || lacksItsParity
 	})
 }
 

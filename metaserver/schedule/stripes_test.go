@@ -166,9 +166,8 @@ func TestWhatKeepsCodingFromBeginning(t *testing.T) {
 	b.commitBlocks(4)
 	b.elapsed += 2 * codeAfterMs
 	for why, change := range map[string]func(*schedule.Node){
-		"do not respond: 2":         func(n *schedule.Node) { n.Reachable = false },
-		"are full: 2":               func(n *schedule.Node) { n.Full = true },
-		"without erasure coding: 2": func(n *schedule.Node) { n.LacksPieces = true },
+		"do not respond: 2": func(n *schedule.Node) { n.Reachable = false },
+		"are full: 2":       func(n *schedule.Node) { n.Full = true },
 	} {
 		obs := b.sight()
 		change(&obs.Nodes[1])
@@ -342,7 +341,7 @@ func TestPieceOfAwayNodeIsComputedAndReturns(t *testing.T) {
 	b.down[node] = true
 	var risk schedule.Risk
 	obs := b.sight()
-	if _, _, err := risk.AddBlocks(b.table, &obs, protocol.Hash{}, 100); err != nil || risk != (schedule.Risk{Blocks: 4}) {
+	if _, _, err := risk.AddBlocks(b.table, &obs, protocol.Hash{}, 100, nil); err != nil || risk != (schedule.Risk{Blocks: 4}) {
 		t.Errorf("at risk: %+v, %v", risk, err)
 	}
 	nodes, err := state.Nodes(b.table)

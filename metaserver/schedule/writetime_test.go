@@ -100,7 +100,7 @@ func TestBornStripeEndsAfterFailedRebuilds(t *testing.T) {
 func (b *stripeBed) wantLost(when string, blocks int) {
 	b.tb.Helper()
 	var risk schedule.Risk
-	_, _, err := risk.AddBlocks(b.table, new(b.sight()), protocol.Hash{}, 100)
+	_, _, err := risk.AddBlocks(b.table, new(b.sight()), protocol.Hash{}, 100, nil)
 	b.require(err)
 	damage, err := state.FindDamage(b.table, &pb.DamagedRequest{Blocks: true}, state.Outage{}, 100)
 	if b.require(err); int(risk.Lost) != blocks || len(damage.Blocks) != blocks {

@@ -49,16 +49,6 @@ func (s *holderScan) scanObjects(after []byte) (HolderPage, error) {
 		holderTable{tableObjects, s.addContent}, holderTable{tableTrash, s.addContent})
 }
 
-// FindDamagedObjects is FindObjectsWith for lost blocks: those with no recorded copy on any member node, and no stripe
-// with enough shards to reconstruct them. They stay unreadable unless their bytes are uploaded again.
-func FindDamagedObjects(r Reader, after []byte, limit int) (HolderPage, error) {
-	j, err := newDamageJudge(r, Outage{}, nil)
-	if err != nil {
-		return HolderPage{}, err
-	}
-	return j.findObjects(after, limit)
-}
-
 // holderTable is a table to search, and the function that examines its rows.
 type holderTable struct {
 	prefix byte

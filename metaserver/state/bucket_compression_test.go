@@ -10,7 +10,7 @@ import (
 
 func TestCompressionOfBucket(t *testing.T) {
 	const fast, off = pb.Compression_COMPRESSION_FAST, pb.Compression_COMPRESSION_OFF
-	for level, want := range map[uint32]pb.Compression{state.CompressionLevel - 1: fast, state.CompressionLevel: off} {
+	for level, want := range map[uint32]pb.Compression{4: fast, 5: off} {
 		b := bucketTest{newMachine(t)}
 		b.bootstrapAt(level, 0)
 		b.mustApply(createBucketCommand("logs", &pb.BucketChange{Compression: new(off)}))
@@ -33,7 +33,7 @@ func TestCompressionOfBucket(t *testing.T) {
 }
 
 func TestForkInheritsCompression(t *testing.T) {
-	c := newCopierAt(t, state.CompressionLevel, 3)
+	c := newCopierAt(t, 5, 3)
 	c.mustApply(createBucketCommand("docs", &pb.BucketChange{Compression: new(pb.Compression_COMPRESSION_OFF)}))
 	c.beginFork("docs", "fork", nil)
 	if got := c.rowOfBucket("fork").Compression; got != pb.Compression_COMPRESSION_OFF {

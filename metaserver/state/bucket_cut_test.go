@@ -18,7 +18,7 @@ func sampleRowOfCut() sample {
 
 func TestCutOfBucket(t *testing.T) {
 	b := bucketTest{newMachine(t)}
-	b.bootstrapAt(state.CutLevel, 0)
+	b.bootstrapAt(4, 0)
 	want := func(byContent, used bool) {
 		t.Helper()
 		prepared, err := state.Prepare(b.table, &pb.PrepareRequest{Bucket: "dumps"})

@@ -1,5 +1,7 @@
 package state
 
+import "github.com/ashlar/ashlar/protocol"
+
 // These functions let the tests of package state_test write rows directly.
 var (
 	KeyBlock    = keyBlock
@@ -54,3 +56,28 @@ func CheckAsLarge(r Reader) error { return checkWithin(r, 0, func(int) {}) }
 
 // FindImbalance is findImbalance.
 var FindImbalance = findImbalance
+
+// CheckStop applies the rule that decides whether an operator may stop a node.
+func CheckStop(r Reader, id uint32) error {
+	cluster, err := ClusterRow(r)
+	if err != nil {
+		return err
+	}
+	nodes, err := readNodes(r)
+	if err != nil {
+		return err
+	}
+	if !IsMember(findNode(nodes, id)) {
+		return protocol.Errorf(protocol.NotFound, "no node has number %d", id)
+	}
+	return guardStop(cluster, nodes, id)
+}
+
+// FindDamagedObjects is FindObjectsWith for the blocks that are lost although all nodes work.
+func FindDamagedObjects(r Reader, after []byte, limit int) (HolderPage, error) {
+	j, err := newDamageJudge(r, Outage{}, nil)
+	if err != nil {
+		return HolderPage{}, err
+	}
+	return j.findObjects(after, limit)
+}

@@ -107,7 +107,7 @@ func (b bucketTest) anyVersionCommand(draw func(int) int) *record.Command {
 
 func (b bucketTest) wantQuotaCheck(q *pb.CommitRequest, want protocol.Kind) {
 	b.tb.Helper()
-	if _, err := state.CheckQuota(b.table, &pb.QuotaCheckRequest{Bucket: q.Bucket, Name: q.Name, Size: q.Size}); protocol.KindOf(err) != want {
+	if _, err := state.CheckQuota(b.table, &pb.QuotaCheckRequest{Bucket: q.Bucket, Name: q.Name, Size: q.Size}, protocol.DefaultOwner); protocol.KindOf(err) != want {
 		b.tb.Fatalf("the check of %v: %v, want %s", q, err, want)
 	}
 }

@@ -153,7 +153,7 @@ func TestOwnerQuotaErrorHidesUsage(t *testing.T) {
 	b := newOwnerQuotaTest(t, &pb.Limit{QuotaBytes: 10})
 	for caller, quota := range map[string]string{"eve": "of 10 B", "bob": "on bytes"} {
 		got := b.applyOne(b.sentBy(caller, sizedCommit("docs", "b", 4))).Detail
-		_, early := state.CheckQuotaFor(b.table, &pb.QuotaCheckRequest{Bucket: "docs", Name: "b", Size: 4}, caller)
+		_, early := state.CheckQuota(b.table, &pb.QuotaCheckRequest{Bucket: "docs", Name: "b", Size: 4}, caller)
 		if !strings.HasPrefix(got, `the owner "eve" has a total quota `+quota+", and 4 B more would not fit") || strings.ContainsAny(got, "37") ||
 			!strings.Contains(fmt.Sprint(early), got) {
 			t.Errorf("%s gets %q, and before the upload %v", caller, got, early)

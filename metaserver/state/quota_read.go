@@ -116,12 +116,7 @@ func (x amount) toPB() *pb.Amount {
 }
 
 // CheckQuota returns QuotaExceeded if committing this object now would exceed the quota of its bucket or owner.
-func CheckQuota(r Reader, q *pb.QuotaCheckRequest) (*pb.QuotaCheckAnswer, error) {
-	return CheckQuotaFor(r, q, protocol.DefaultOwner)
-}
-
-// CheckQuotaFor is CheckQuota for a caller that belongs to the given owner.
-func CheckQuotaFor(r Reader, q *pb.QuotaCheckRequest, callerOwner string) (*pb.QuotaCheckAnswer, error) {
+func CheckQuota(r Reader, q *pb.QuotaCheckRequest, callerOwner string) (*pb.QuotaCheckAnswer, error) {
 	if err := validateObjectName(q.Bucket, q.Name); err != nil {
 		return nil, err
 	}

@@ -58,8 +58,7 @@ func (p pacedWriter) Write(b []byte) (int, error) {
 	return n, control.Flush()
 }
 
-// OpenBackupParts asks the member at addr for the parts of a backup. The error is NotFound if it is another member, or
-// runs a release before 0.8.
+// OpenBackupParts asks the member at addr for the parts of a backup. The error is NotFound if it is another member.
 func (c *Client) OpenBackupParts(ctx context.Context, addr string, q backupparts.Request) (io.ReadCloser, error) {
 	resp, err := c.request(ctx, http.MethodPost, addr, pathBackupParts, q)
 	if err != nil {

@@ -45,28 +45,27 @@ type Hello struct {
 	// they are not known.
 	Leader      string `json:"leader"`
 	LeaderAdmin string `json:"leader_admin"`
-	// LeaderClient is the leader's client address. Releases before 0.7 report none.
+	// LeaderClient is the leader's client address.
 	LeaderClient string `json:"leader_client,omitempty"`
-	// Generation is the responding member's recovery generation, which a restore or forced quorum raises. It is 0 if
-	// the member reports none, as in older builds.
+	// Generation is the responding member's recovery generation, which a restore or forced quorum raises. It is 0 while
+	// the member has no state.
 	Generation uint32 `json:"generation"`
 	// Authority is set if the member has the CA of its cluster in its folder.
 	Authority bool `json:"authority,omitempty"`
-	// Configuration is the index of the last entry in the member's log that changes the group. It is 0 in
-	// older builds.
+	// Configuration is the index of the last entry in the member's log that changes the group.
 	Configuration uint64 `json:"configuration,omitempty"`
-	// Applied is the index of the last entry in the member's state. It is 0 in older builds.
+	// Applied is the index of the last entry in the member's state.
 	Applied uint64 `json:"applied,omitempty"`
 	// FeatureLevel is the cluster's feature level (which kinds of log entries are enabled), as this member has applied
-	// it. Older builds report 0.
+	// it.
 	FeatureLevel uint32 `json:"feature_level,omitempty"`
-	// SupportedLevel is the highest feature level of the member's release. Release 0.9 and earlier ones leave it out.
+	// SupportedLevel is the highest feature level of the member's release. Release 0.9 leaves it out.
 	SupportedLevel uint32 `json:"supported_level,omitempty"`
 	// Encrypted says that backup files have to be encrypted (state.IsEncrypted). RecoveryPublicKey is the public half of
 	// the recovery key, in hex; empty if the cluster has none. With FeatureLevel 0, Encrypted means that the member cannot tell.
 	Encrypted         bool   `json:"encrypted,omitempty"`
 	RecoveryPublicKey string `json:"recovery_public_key,omitempty"`
-	// KeysRequired is the cluster's rule, which the state has from feature level 7 on.
+	// KeysRequired is set if the cluster admits no client without an access key.
 	KeysRequired bool `json:"keys_required,omitempty"`
 }
 
@@ -77,20 +76,18 @@ type Member struct {
 	ClientAddress string `json:"client_address"`
 	RaftAddress   string `json:"raft_address"`
 	AdminAddress  string `json:"admin_address"`
-	// FeatureLevel is the highest level that the member's build understands.
+	// FeatureLevel is the level that the member has marked its folder with.
 	FeatureLevel uint32 `json:"feature_level"`
-	// Machine labels the host that the member runs on, or is empty. It requires cluster feature level 3.
+	// Machine labels the host that the member runs on, or is empty.
 	Machine string `json:"machine,omitempty"`
 	// Encryption and RecoveryKey describe the encryption at rest of the member's data folder (see pb.FolderEncryption).
-	// They require cluster feature level 4.
 	Encryption  pb.EncryptionState `json:"encryption,omitempty"`
 	RecoveryKey string             `json:"recovery_key,omitempty"`
-	// RootKeyOnDisk mirrors the field of pb.FolderEncryption for the member's data folder. It requires cluster feature
-	// level 5.
+	// RootKeyOnDisk mirrors the field of pb.FolderEncryption for the member's data folder.
 	RootKeyOnDisk bool `json:"root_key_on_disk,omitempty"`
-	// AccessFlags are the member's flags that decide access. They require cluster feature level 7.
+	// AccessFlags are the member's flags that decide access.
 	AccessFlags *pb.AccessFlags `json:"access_flags,omitempty"`
-	// Zone is the member's failure domain, or is empty. It requires cluster feature level 9.
+	// Zone is the member's failure domain, or is empty.
 	Zone string `json:"zone,omitempty"`
 }
 

@@ -181,7 +181,7 @@ func (r *checkReader) Scan(lower, upper []byte, fn func(key, value []byte) bool)
 }
 
 // Check runs the same metadata check as Recount, without a deadline: it waits as long as progress reports arrive, and
-// passes each to progress. The error is NotFound if the member's release is too old.
+// passes each to progress.
 func (c *Client) Check(ctx context.Context, addr string, progress func(CheckProgress)) (Recount, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -19,7 +19,7 @@ func (j *judge) noteReleases() {
 	if len(j.Releases) > 1 {
 		var groups []string
 		for _, name := range slices.Sorted(maps.Keys(j.Releases)) {
-			groups = append(groups, text.SafeName(cmp.Or(name, "0.4 or earlier"))+" on "+nameSome(j.Releases[name], maxNamed))
+			groups = append(groups, text.SafeName(cmp.Or(name, "an old release"))+" on "+nameSome(j.Releases[name], maxNamed))
 		}
 		next := steps{advice.Read("finish the upgrade: install the same release on every machine, and restart one at a time")}
 		j.add(advice.MixedReleases, "", next,

@@ -92,7 +92,7 @@ func (j *judge) repairDisks(b *pb.BlockNode) (r remedy, evidence []string) {
 			r.replacement = append(r.replacement, advice.InsertDisk("then mount a new disk for "+name+", if you have one", d.GetPath()).On(host))
 		}
 	}
-	// Releases before 0.7 neither know the folder of a missing disk, nor look for it again.
+	// A blockserver cannot look for a missing disk whose folder it does not know.
 	if slices.ContainsFunc(j.FailedDisks[b.GetNode()], func(d *pb.DiskStatus) bool { return d.GetPath() == "" }) || len(r.likely) == 0 {
 		r.likely = append(r.likely, advice.Show("restart the blockserver unless all its disks then work", "disk", "list"))
 	}

@@ -139,7 +139,7 @@ func (m manager) chooseID(x *pb.Identity) string {
 // secret, which it encrypts into put. The references in old are resolved to names.
 func (v *Verbs) checkPut(m manager, r state.Reader, q *pb.IdentityPutRequest, put *record.PutIdentity, old state.Identity) (err error) {
 	x := put.Identity
-	if err := cmp.Or(m.mayChange(x), m.mayUndo(r, old, x)); err != nil {
+	if err := cmp.Or(m.mayChange(x), m.mayUndo(old, x)); err != nil {
 		return err
 	}
 	if old.Identity == nil && !m.isOperator {

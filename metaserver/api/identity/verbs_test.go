@@ -32,7 +32,7 @@ type world struct {
 
 type senderKey struct{}
 
-func newWorld(t *testing.T, level uint32) *world {
+func newWorld(t *testing.T) *world {
 	w := &world{T: t, table: table.NewMemory()}
 	machine, err := state.Open(w.table)
 	w.want(0, err)
@@ -61,7 +61,7 @@ func newWorld(t *testing.T, level uint32) *world {
 	w.Verbs = New(Config{Config: cfg, Keys: keys.New(cfg), Sender: func(ctx context.Context) access.Principal { return ctx.Value(senderKey{}).(access.Principal) }})
 	w.operator, w.acme, w.rival = w.as("ashlar", access.Admin), w.as("acme", access.Identity), w.as("rival", access.Identity)
 	w.ok(cfg.Propose(w.operator, &record.Command{Body: &record.Command_Bootstrap{Bootstrap: &record.Bootstrap{
-		Cluster: []byte("cluster of users"), Settings: &record.Settings{Redundancy: 1, Quorum: 1, FeatureLevel: level},
+		Cluster: []byte("cluster of users"), Settings: &record.Settings{Redundancy: 1, Quorum: 1, FeatureLevel: state.FeatureLevel},
 	}}}))
 	t.Cleanup(func() { w.want(0, state.Check(w.table)) })
 	return w
@@ -117,33 +117,8 @@ func newPerson(owner, name string) *pb.Identity {
 	return &pb.Identity{Kind: identities.User, Owner: owner, Name: name, Account: &pb.Account{Provider: "sso", Subject: name, SignedInUnixMs: time.Now().UnixMilli()}}
 }
 
-func TestLevel3HasNoIdentities(t *testing.T) {
-	w := newWorld(t, 3)
-	w.want(protocol.Unsupported, errOf(w.List(w.operator, &pb.IdentityListRequest{})))
-	w.want(protocol.Unsupported, errOf(w.CreateKey(w.operator, &pb.KeyCreateRequest{User: "ann", Grants: []*pb.Grant{{Verbs: uint32(access.Read)}}})))
-	id := w.createKey(w.operator, &pb.KeyCreateRequest{Grants: []*pb.Grant{{Verbs: uint32(access.Read)}}})
-	w.ok(w.ListKeys(w.operator, &pb.KeyListRequest{}))
-	w.ok(w.RevokeKey(w.operator, &pb.KeyRevokeRequest{Id: id}))
-}
-
-func TestKeyPoliciesAboutRolesOrClaimsNeedLevel4(t *testing.T) {
-	for level, want := range map[uint32]protocol.Kind{3: protocol.Unsupported, 4: 0} {
-		w := newWorld(t, level)
-		for i, policy := range []string{
-			`{"Statement": {"Effect": "Allow", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::docs/${jwt:team}/*"}}`,
-			`{"Statement": {"Effect": "Allow", "Action": "*", "Resource": ["arn:aws:s3:::docs/*", "arn:aws:iam::acme:role/ci"]}}`,
-		} {
-			id := fmt.Sprint("key", i)
-			w.want(want, errOf(w.CreateKey(w.operator, &pb.KeyCreateRequest{Policy: policy})))
-			w.want(want, errOf(w.cfg.Keys.Import(w.operator, &pb.KeyImportRequest{Id: "new-" + id, Secret: "a secret of MinIO", Policy: &policy})))
-			w.ok(w.cfg.Keys.Import(w.operator, &pb.KeyImportRequest{Id: id, Secret: "a secret of MinIO", Policy: new(allowRead)}))
-			w.want(want, errOf(w.cfg.Keys.Import(w.operator, &pb.KeyImportRequest{Id: id, Update: true, Policy: &policy})))
-		}
-	}
-}
-
 func TestOwnersStayApart(t *testing.T) {
-	w := newWorld(t, 4)
+	w := newWorld(t)
 	ann := w.create(w.acme, &pb.Identity{Kind: identities.User, Name: "ann"})
 	annKey := w.createKey(w.acme, &pb.KeyCreateRequest{User: "ann"})
 	plainKey := w.createKey(w.operator, &pb.KeyCreateRequest{Owner: "rival"})
@@ -194,7 +169,7 @@ func TestOwnersStayApart(t *testing.T) {
 }
 
 func TestOnlyOperatorsSayWhoGetsIn(t *testing.T) {
-	w := newWorld(t, 4)
+	w := newWorld(t)
 	mirror := func() *pb.Identity {
 		return &pb.Identity{Kind: identities.Group, Owner: "acme", Name: "admins", Mirror: &pb.Mirror{Provider: "sso", Group: "ops"}, Grants: []*pb.Grant{{Verbs: uint32(access.Admin)}}}
 	}
@@ -229,7 +204,7 @@ func TestOnlyOperatorsSayWhoGetsIn(t *testing.T) {
 }
 
 func TestDocuments(t *testing.T) {
-	w := newWorld(t, 4)
+	w := newWorld(t)
 	for _, x := range []*pb.Identity{
 		newPolicy("bad", "{"),
 		{Kind: identities.User, Name: "bad", InlinePolicies: []*pb.InlinePolicy{{Name: "p", Document: "[]"}}},
@@ -253,7 +228,7 @@ func TestDocuments(t *testing.T) {
 
 // Whoever assumed such a role would get their own rights instead, which may be wider.
 func TestNoRoleIsNamedSelf(t *testing.T) {
-	w := newWorld(t, 4)
+	w := newWorld(t)
 	const trust = `{"Statement": {"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": "acme"}}}`
 	role := w.create(w.acme, &pb.Identity{Kind: identities.Role, Name: "ci", TrustPolicy: trust})
 	w.want(protocol.InvalidArgument, errOf(w.Put(w.acme, &pb.IdentityPutRequest{Identity: &pb.Identity{Kind: identities.Role, Name: "self", TrustPolicy: trust}})))
@@ -263,7 +238,7 @@ func TestNoRoleIsNamedSelf(t *testing.T) {
 
 // TestTotalsAreBounded fills a user's rights, and then tries each way to add more.
 func TestTotalsAreBounded(t *testing.T) {
-	w := newWorld(t, 4)
+	w := newWorld(t)
 	const size = 16 << 10
 	large := strings.Replace(allowRead, `"Effect"`, `"Sid": "`+strings.Repeat("x", size-len(allowRead)-100)+`", "Effect"`, 1)
 	var names []string
@@ -284,7 +259,7 @@ func TestTotalsAreBounded(t *testing.T) {
 }
 
 func TestConcurrentUpdatesLoseNothing(t *testing.T) {
-	w := newWorld(t, 4)
+	w := newWorld(t)
 	ann := w.create(w.acme, &pb.Identity{Kind: identities.User, Name: "ann"})
 	var all sync.WaitGroup
 	for i := range protocol.MaxAttachedPolicies {
@@ -311,7 +286,7 @@ func TestConcurrentUpdatesLoseNothing(t *testing.T) {
 }
 
 func TestOnlyRevocationsOfTenantsArePaced(t *testing.T) {
-	w := newWorld(t, 4)
+	w := newWorld(t)
 	ann := w.create(w.acme, &pb.Identity{Kind: identities.User, Name: "ann"})
 	w.want(0, w.edit(w.acme, ann, func(x *pb.Identity) { x.Disabled = true }))
 	paid := w.pace.paid["acme"]
@@ -331,7 +306,7 @@ func TestOnlyRevocationsOfTenantsArePaced(t *testing.T) {
 }
 
 func TestClientSecret(t *testing.T) {
-	w := newWorld(t, 4)
+	w := newWorld(t)
 	const secret = "the client secret"
 	made, err := w.Put(w.operator, &pb.IdentityPutRequest{Identity: newProvider(""), ClientSecret: new(secret)})
 	w.want(0, err)
@@ -361,7 +336,7 @@ func TestClientSecret(t *testing.T) {
 }
 
 func TestOwnKeys(t *testing.T) {
-	w := newWorld(t, 4)
+	w := newWorld(t)
 	w.create(w.operator, newProvider("acme"))
 	pat, sam := w.create(w.operator, newPerson("acme", "pat")).Id, w.create(w.operator, newPerson("acme", "sam")).Id
 	ctx := w.as("acme", access.Read)
@@ -381,7 +356,7 @@ func TestOwnKeys(t *testing.T) {
 }
 
 func TestAPersonCannotHoldUpAManager(t *testing.T) {
-	w := newWorld(t, 4)
+	w := newWorld(t)
 	w.create(w.operator, newProvider("acme"))
 	pat, ctx := w.create(w.operator, newPerson("acme", "pat")), w.as("acme", access.Read)
 	revokeOne := func() error {
@@ -399,7 +374,7 @@ func TestAPersonCannotHoldUpAManager(t *testing.T) {
 }
 
 func TestImportOfAUsersKey(t *testing.T) {
-	w := newWorld(t, 4)
+	w := newWorld(t)
 	for _, name := range []string{"ann", "bob"} {
 		w.create(w.acme, &pb.Identity{Kind: identities.User, Name: name})
 	}
@@ -418,7 +393,7 @@ func TestImportOfAUsersKey(t *testing.T) {
 }
 
 func TestAnOwnerCannotUndoWhatAnOperatorHasDisabled(t *testing.T) {
-	w := newWorld(t, 5)
+	w := newWorld(t)
 	ann := w.create(w.acme, &pb.Identity{Kind: identities.User, Name: "ann"})
 	key := w.createKey(w.acme, &pb.KeyCreateRequest{User: "ann"})
 	for _, set := range []func(context.Context, bool) error{

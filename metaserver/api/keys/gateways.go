@@ -19,17 +19,9 @@ func (v *Verbs) CreateOfGateway(ctx context.Context, id, name string) error {
 }
 
 // RemoveOfGateway removes such a key until its gateway returns. It fails with NotFound for any other key, and for one
-// from before feature level 9.
+// whose row is too old to say that it is a gateway's.
 func (v *Verbs) RemoveOfGateway(ctx context.Context, id string) error {
-	// Below level 9, the command would revoke the key.
-	err := v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, _ *record.Cluster, _ state.KeyTimes) error {
-		_, err := state.FindKeyIf(r, id, func(k state.ClientKey) bool { return k.OfGateway })
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	_, err = v.cfg.Propose(ctx, &record.Command{Body: &record.Command_RemoveKey{RemoveKey: &record.RemoveKey{Id: id, MayReturn: true}}})
+	_, err := v.cfg.Propose(ctx, &record.Command{Body: &record.Command_RemoveKey{RemoveKey: &record.RemoveKey{Id: id, MayReturn: true}}})
 	return err
 }
 

@@ -47,7 +47,7 @@ func (v *Verbs) Signing(ctx context.Context, q *pb.KeySigningRequest) (*pb.KeySi
 	}
 	ans := &pb.KeySigningAnswer{}
 	holder, err := v.find(ctx, q.GetId(), func(k state.ClientKey, now state.KeyTimes) error {
-		if err := refuseForOldGateway(k); err != nil {
+		if err := refuseWithoutTicket(k); err != nil {
 			return err
 		}
 		ans.Key, ans.SigningKeys = describeKey(k, now), nil
@@ -64,16 +64,16 @@ func (v *Verbs) Signing(ctx context.Context, q *pb.KeySigningRequest) (*pb.KeySi
 	return ans, nil
 }
 
-// refuseForOldGateway withholds a key from gateways that evaluate only its grants. They would ignore the restrictions
+// refuseWithoutTicket withholds a key from gateways that evaluate only its grants. They would ignore the restrictions
 // of its owner or its policy.
-func refuseForOldGateway(k state.ClientKey) error {
+func refuseWithoutTicket(k state.ClientKey) error {
 	switch {
 	case k.UserId != "":
-		return protocol.Errorf(protocol.Unsupported, "the key %s belongs to a user, whose rights this gateway would ignore; upgrade the gateway", k.ID)
+		return protocol.Errorf(protocol.Unsupported, "the key %s belongs to a user, whose rights a gateway without tickets would ignore; give it the keys of s3.NewClusterKeys directly", k.ID)
 	case k.Policy == "" && k.Owner == "":
 		return nil
 	}
-	return protocol.Errorf(protocol.Unsupported, "the key %s has an owner or a policy, which this gateway would ignore; upgrade the gateway", k.ID)
+	return protocol.Errorf(protocol.Unsupported, "the key %s has an owner or a policy, which a gateway without tickets would ignore; give it the keys of s3.NewClusterKeys directly", k.ID)
 }
 
 var errNotSigned = errors.New("the signature does not match the key; check the secret")
@@ -89,7 +89,7 @@ func (v *Verbs) Verify(ctx context.Context, q *pb.KeyVerifyRequest) (*pb.KeyVeri
 		return nil, err
 	}
 	_, err := v.find(ctx, q.GetId(), func(k state.ClientKey, now state.KeyTimes) error {
-		if err := refuseForOldGateway(k); err != nil {
+		if err := refuseWithoutTicket(k); err != nil {
 			return err
 		}
 		secrets, err := v.openSecrets(k, now)

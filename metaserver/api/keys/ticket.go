@@ -118,8 +118,7 @@ func (v *Verbs) CheckTicket(ctx context.Context, t access.Ticket, gateway string
 			return h, nil
 		}
 	}
-	// The grace period lets running requests finish on gateways of earlier releases, which do not request a new
-	// delegation ticket after the client's credentials expire.
+	// The grace period lets a running request finish without a new ticket after the client's credentials expire.
 	c := credentials{id: strings.Clone(id), token: t.Token(), grace: access.TicketLifetime}
 	wrong := protocol.Errorf(protocol.Unauthorized, "the ticket for the key %s is for another gateway, or for a secret that has expired", id)
 	signer, err := v.findSigner(ctx, c, wrong, func(s access.Key, _ state.KeyTimes) bool { return s.HasGiven(t, gateway) })

@@ -44,7 +44,7 @@ func TestNoMetaserverStopsThatOthersDependOn(t *testing.T) {
 		"node 2 cannot reach the metaserver on b or c":              func(c *Cluster) { c.Dependents = []Dependent{{Node: 2, Misses: []int{1, 2}}} },
 		"the gateway edge/x:1 has not reported":                     func(c *Cluster) { c.UnheardGateway = "edge/x:1" },
 	} {
-		if why := WhyNotStop(build("VN V V N N", 3, 2, change), 1); !strings.Contains(why, want) {
+		if why := whyNotStop(build("VN V V N N", 3, 2, change), 1); !strings.Contains(why, want) {
 			t.Errorf("got %q, want %q", why, want)
 		}
 	}

@@ -48,9 +48,6 @@ func JudgeStop(c Cluster, nodes []uint32, metaservers []int) Stop {
 	return s
 }
 
-// WhyNotStop is the Why of [JudgeStop] for one node.
-func WhyNotStop(c Cluster, id uint32) string { return JudgeStop(c, []uint32{id}, nil).Why }
-
 // findLack says what the cluster would lack without l, or returns "". causes has a clause for each fault that adds to it.
 func (j *judge) findLack(l loss) (lack, causes string) {
 	switch v := j.judgeLoss(l); {

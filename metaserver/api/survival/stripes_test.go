@@ -39,10 +39,10 @@ func TestSurvivalWithStripes(t *testing.T) {
 		t.Errorf("with a table that puts two pieces on a machine: %s", s.GetText())
 	}
 	stored := build(whole, 3, 2, func(c *Cluster) { c.Striped = []Striped{{[]uint32{1}, []Stripe{crowded}}} })
-	if why := WhyNotStop(stored, 2); !strings.Contains(why, "some blocks cannot be read") {
+	if why := whyNotStop(stored, 2); !strings.Contains(why, "some blocks cannot be read") {
 		t.Errorf("the machine with two pieces may stop: %q", why)
 	}
-	if why := WhyNotStop(stored, 3); why != "" {
+	if why := whyNotStop(stored, 3); why != "" {
 		t.Errorf("the machine with one piece may not stop: %s", why)
 	}
 }

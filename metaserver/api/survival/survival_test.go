@@ -176,7 +176,7 @@ func TestWhyNotStop(t *testing.T) {
 			}
 		}, 1, ""},
 	} {
-		got := WhyNotStop(build(c.drawing, c.copies, c.quorum, c.change), c.node)
+		got := whyNotStop(build(c.drawing, c.copies, c.quorum, c.change), c.node)
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("node %d of %q: %q, want %q", c.node, c.drawing, got, c.want)
 		}
@@ -201,7 +201,7 @@ func TestBrokenLinksTakeAPromiseAway(t *testing.T) {
 				needed += m.GetName()
 			}
 		}
-		why := WhyNotStop(cluster, 3)
+		why := whyNotStop(cluster, 3)
 		if needed != c.needed || !strings.Contains(why, c.why) || (why == "") != (c.why == "") {
 			t.Errorf("a link %s: the cluster needs %q, and node 3 may not stop because %q", name, needed, why)
 		}
@@ -246,3 +246,5 @@ func TestAStopSaysWhetherWaitingHelps(t *testing.T) {
 		t.Errorf("a node of `ashlar server` stops with %+v", s)
 	}
 }
+
+func whyNotStop(c Cluster, id uint32) string { return JudgeStop(c, []uint32{id}, nil).Why }

@@ -78,8 +78,6 @@ type Sight struct {
 	Acks uint64
 	// FoundBad is how many corrupt copies the node has ever quarantined.
 	FoundBad uint64
-	// LacksPieces means that the node's release does not support erasure coding orders.
-	LacksPieces bool
 }
 
 // Memory is what a leader knows about the blockservers in one term.
@@ -190,7 +188,7 @@ func (m *Memory) Observe(r state.Reader, now time.Time, obs *schedule.Observatio
 		free := at.freeSlots(now, most)
 		obs.Nodes = append(obs.Nodes, schedule.Node{
 			ID: id, Incarnation: protocol.Incarnation(n.Incarnation), Address: n.Address, FreeSlots: free - min(len(at.unplanned.list), (free+1)/2),
-			Reachable: at.failures < failuresUntilSilent && seen.Reachable, Full: seen.Full, Missing: seen.BadDisks > 0, LacksPieces: seen.LacksPieces,
+			Reachable: at.failures < failuresUntilSilent && seen.Reachable, Full: seen.Full, Missing: seen.BadDisks > 0,
 			Room: seen.Room, Filling: seen.Filling, NearlyFull: seen.NearlyFull, RecopyLacksSpace: at.walked != nil && at.walked.lacksSpace,
 		})
 		obs.InFlight = at.appendRefs(obs.InFlight, id, now)

@@ -188,22 +188,6 @@ func TestALeaderWaitsUntilFollowersCanReportASlowWrite(t *testing.T) {
 
 var failing = links.Row{Reason: pb.Link_TIMEOUT, Failures: links.LastingAfter, Streak: links.LastingAfter}
 
-func TestALeaderStaysIfEarlierReleasesAreCutOffToo(t *testing.T) {
-	own := Voter{ID: "a", IsHeard: true, Links: []links.Entry{{Row: failing, Peer: "b"}, {Row: failing, Peer: "c"}}}
-	for _, isThirdHeard := range []bool{true, false} {
-		old := Voter{ID: "b", IsHeard: true, IsOld: true, IsCutOff: true}
-		third := Voter{ID: "c", IsHeard: isThirdHeard, IsOld: true, IsCutOff: true}
-		v := View{Group: Group{own, old, third}, Pace: pace, ElectionTimeout: pace}
-		var l Leader
-		for range cooldown {
-			v.LedFor += pace
-			if got := l.Decide(v); got.Reason != None {
-				t.Fatalf("after %v: %+v", v.LedFor, got)
-			}
-		}
-	}
-}
-
 func TestALeaderWithoutReportsKeepsItsCooldown(t *testing.T) {
 	for isResting, want := range map[bool]Step{true: {}, false: {Reason: CutOff}} {
 		own := Voter{ID: "a", IsHeard: true, IsResting: isResting, Links: []links.Entry{{Row: failing, Peer: "b"}, {Row: failing, Peer: "c"}}}

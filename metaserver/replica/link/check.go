@@ -19,8 +19,6 @@ import (
 //
 //	request:  askEcho uint8 │ mtuprobe.Size bytes
 //	response: the same mtuprobe.Size bytes
-//
-// Releases before 0.8 close the connection instead. Release 0.7 sends the request 1, which is refused in the same way.
 const askEcho = 2
 
 const (
@@ -29,12 +27,9 @@ const (
 	stepTimeout = 3 * time.Second
 	// lateAfter is how long an echo takes on a link that counts as slow.
 	lateAfter = stepTimeout / 3
-	// An earlier release asks every member for its term each second, or every six while one of them does not respond.
-	calledWithin = 10 * time.Second
 )
 
-// errNoCalls stands for the report that an earlier release does not send.
-var errNoCalls = errors.New("no call of that metaserver arrives here")
+var errNoEcho = errors.New("that metaserver closes the connection instead of responding")
 
 // CheckBothWays returns an error unless this member can make a new connection to each port of member id, and large packets
 // pass both ways. It wraps advice.ErrStalled if a connection was made and then timed out, and advice.ErrLate if the link is
@@ -101,8 +96,8 @@ func (l *Layer) checkRaftPort(ctx context.Context, id string, wantsEcho bool) er
 	switch err := requestEcho(c); {
 	case advice.IsStall(err):
 		return advice.ErrStalled
-	case err != nil && !l.wasCalledBy(id):
-		return errNoCalls
+	case err != nil:
+		return errNoEcho
 	case time.Since(began) > lateAfter:
 		return advice.ErrLate
 	}
@@ -123,19 +118,6 @@ func requestEcho(c *conn) error {
 	}
 	_, err := io.ReadFull(c, request[1:])
 	return err
-}
-
-// wasCalledBy reports whether member id has recently asked for this member's term.
-func (l *Layer) wasCalledBy(id string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for open := range l.conns {
-		c := open.(*conn)
-		if at := c.calledAt.Load(); at != nil && c.caller == id && time.Since(*at) < calledWithin {
-			return true
-		}
-	}
-	return false
 }
 
 // serveEcho fails the caller's check while this member is muted, because it then takes no part in the group.

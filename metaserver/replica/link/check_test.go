@@ -5,38 +5,17 @@ import (
 	"errors"
 	"net"
 	"testing"
-	"time"
 
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/health/advice"
 )
 
-func TestAnEarlierReleaseIsJudgedByItsCalls(t *testing.T) {
-	old := startLayer(t, "old", func(c *Config) { c.MaxConnections = 16 })
-	a := startLayer(t, "a", func(c *Config) { c.Places = func(string) []string { return []string{old.Addr().String()} } })
-	calls, err := old.DialTerm(t.Context(), "a", a.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	// A muted member closes the connection as an earlier release does. Mute would close the calls too.
-	old.mu.Lock()
-	old.muted++
-	old.mu.Unlock()
-	for range 2 {
-		if _, err := calls.Ask(time.Minute); err != nil {
-			t.Fatal(err)
-		}
-		if err := a.CheckBothWays(t.Context(), "old"); err != nil && !errors.Is(err, advice.ErrLate) {
-			t.Errorf("after a call: %v", err)
-		}
-		a.mu.Lock()
-		for c := range a.conns {
-			c.(*conn).calledAt.Store(new(time.Now().Add(-calledWithin)))
-		}
-		a.mu.Unlock()
-		if err := a.CheckBothWays(t.Context(), "old"); !errors.Is(err, errNoCalls) {
-			t.Errorf("without a call: %v", err)
-		}
+func TestAMutedMemberFailsTheCheck(t *testing.T) {
+	b := startLayer(t, "b", nil)
+	a := startLayer(t, "a", func(c *Config) { c.Places = func(string) []string { return []string{b.Addr().String()} } })
+	b.Mute()
+	if err := a.CheckBothWays(t.Context(), "b"); !errors.Is(err, errNoEcho) {
+		t.Error(err)
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"sync/atomic"
 	"time"
 
 	"github.com/ashlar/ashlar/protocol"
@@ -23,9 +22,6 @@ type conn struct {
 	meter *meter
 	// peer is the process that has responded to a dial.
 	peer Peer
-	// caller is the member that has made an accepted connection. calledAt is set, after caller, by each request for the term.
-	caller   string
-	calledAt atomic.Pointer[time.Time]
 	// admitted is the peer process that passed the Guard's clone check on this connection. Layer.mu protects it.
 	admitted Process
 	// until is when an accepted connection with TLS reaches its maximum age; zero means never.

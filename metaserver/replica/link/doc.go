@@ -12,11 +12,10 @@
 //     connection.
 //   - [RoleMark]: one response with the member's state checksum at the last log entry that requested one (a digest
 //     mark).
-//   - [RoleRoom]: a response about the free space on the member's disk, and another for each request.
 //   - [RoleProcess]: one response that identifies the process. The caller may then have large packets echoed
 //     ([Layer.CheckBothWays]).
 //   - roleKept: one response with the files that the member has kept from the transfer of a snapshot.
-//   - roleReport: like [RoleRoom], with the member's links ([Report]).
+//   - roleReport: a response about the member's free space and links ([Report]), and another for each request.
 //   - roleLeader: like [RoleTerm], with the commit index of a leader, for a follower that serves a read.
 //
 // Raft itself accepts AppendEntries, InstallSnapshot and TimeoutNow from everybody who

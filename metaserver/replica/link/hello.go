@@ -30,13 +30,13 @@ const (
 	RoleTerm Role = 2
 	// RoleMark carries one state checksum (Mark) from the responding member.
 	RoleMark Role = 3
-	// RoleRoom carries a disk status report (Room) from the responding end, and one more for each request.
-	RoleRoom Role = 4
+	// roleRetired is not served any more.
+	roleRetired Role = 4
 	// RoleProcess carries the random id of the responding process (Process).
 	RoleProcess Role = 5
 	// roleKept carries what the responding member has kept of a snapshot whose transfer broke (Kept).
 	roleKept Role = 6
-	// roleReport is RoleRoom, with the member's links after each Room (Report).
+	// roleReport carries a Report from the responding end, and one more for each request.
 	roleReport Role = 7
 	// roleLeader is RoleTerm, with what a leader has committed after each response (TermAnswer.Commit).
 	roleLeader Role = 8
@@ -61,8 +61,8 @@ const (
 	StatusRemoved Status = 5
 	// StatusUnauthorized means that the caller's certificate is not for this metaserver.
 	StatusUnauthorized Status = 6
-	// statusDescribes in the dialer's Hello means that the dialer supports process descriptions (Peer); earlier
-	// releases ignore it. In the response to such a dialer, it means that a Peer follows.
+	// statusDescribes in the dialer's Hello means that the dialer wants a process description (Peer).
+	// In the response to such a dialer, it means that a Peer follows.
 	statusDescribes Status = 7
 )
 

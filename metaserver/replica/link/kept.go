@@ -39,7 +39,7 @@ func (l *Layer) serveKept(c *conn) {
 	_ = w.Flush()
 }
 
-// AskKept asks member id what it has kept. If the member's build does not know this request, the error is Unsupported.
+// AskKept asks member id what it has kept.
 func (l *Layer) AskKept(id string) (Kept, error) {
 	c, err := l.dialMember(context.Background(), "", id, roleKept)
 	if err != nil {

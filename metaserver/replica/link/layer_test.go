@@ -161,18 +161,24 @@ func TestALateTermAnswer(t *testing.T) {
 	}
 	defer c.Close()
 	defer close(terms)
+	receiveWithin := func(timeout time.Duration) (TermAnswer, error) {
+		if err := c.c.SetDeadline(time.Now().Add(timeout)); err != nil {
+			t.Fatal(err)
+		}
+		return c.Receive()
+	}
 	askInVain := func() {
 		t.Helper()
 		if err := c.Send(10 * time.Second); err != nil { // a short limit could pass before the write
 			t.Fatal(err)
 		}
-		if got, err := c.AwaitAnswer(time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) {
+		if got, err := receiveWithin(time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Fatalf("a silent member: %+v, %v", got, err)
 		}
 	}
 	askInVain()
 	terms <- 1
-	if got, err := c.AwaitAnswer(10 * time.Second); err != nil || got.Term != 1 {
+	if got, err := receiveWithin(10 * time.Second); err != nil || got.Term != 1 {
 		t.Fatalf("the late answer: %+v, %v", got, err)
 	}
 	askInVain()
@@ -330,12 +336,12 @@ func TestAMutePortHangsUp(t *testing.T) {
 func TestAMutePortStillReportsAFullDisk(t *testing.T) {
 	a, b := startLayer(t, "a", nil), startLayer(t, "b", nil)
 	defer b.Mute()()
-	if got, err := a.AskRoom(t.Context(), "b", b.Addr().String()); protocol.KindOf(err) != protocol.Busy {
+	if got, err := a.AskReport(t.Context(), "b", b.Addr().String()); protocol.KindOf(err) != protocol.Busy {
 		t.Fatalf("a mute port with enough space reports %+v, %v", got, err)
 	}
 	full := Room{Level: None, Text: "nothing is left"}
 	b.SetRoom(full)
-	if got, err := a.AskRoom(t.Context(), "b", b.Addr().String()); err != nil || got != full {
+	if got, err := a.AskReport(t.Context(), "b", b.Addr().String()); err != nil || got.Room != full {
 		t.Fatalf("a mute port without space reports %+v, %v", got, err)
 	}
 	if _, err := dialLayer(t, a, b); protocol.KindOf(err) != protocol.Busy {

@@ -17,8 +17,7 @@ const markSize = 52
 //
 //	index uint64 │ generation uint32 │ counter uint64 │ digest 32 bytes
 type Mark struct {
-	// Index is the log index at which the state checksum was recorded; 0 if an older build recorded it without the
-	// index.
+	// Index is the log index at which the state checksum was recorded; 0 if an old state has it without the index.
 	Index  uint64
 	At     protocol.Version
 	Digest protocol.Hash
@@ -53,7 +52,7 @@ func (l *Layer) serveMark(c *conn) {
 }
 
 // AskMark asks member id for its last recorded state checksum, at addr as in DialTerm, until ctx ends or
-// HandshakeTimeout has passed. If the member's build does not know this request, the error is Unsupported.
+// HandshakeTimeout has passed.
 func (l *Layer) AskMark(ctx context.Context, id, addr string) (Mark, error) {
 	c, err := l.dialMember(ctx, addr, id, RoleMark)
 	if err != nil {

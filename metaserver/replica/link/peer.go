@@ -10,11 +10,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // Peer is the self-description that a process sends after its Hello. It distinguishes a member from a clone, a second
-// process on a copy of the member's folder. For an earlier release, only ID is known. Encoded, big endian:
+// process on a copy of the member's folder. Encoded, big endian:
 //
 //	process 16 bytes │ group 32 bytes │ configuration uint64 │ uptime in ms uint64 │ flags uint8 │ length uint16 │ address
 type Peer struct {
@@ -35,7 +36,7 @@ type Peer struct {
 	saysRemoved bool
 }
 
-// IsDescribed reports whether the peer described itself in the handshake, which earlier releases do not.
+// IsDescribed reports whether the peer described itself in the handshake. Otherwise only ID is known.
 func (p Peer) IsDescribed() bool { return p.Address != "" }
 
 // peerSize is the length of an encoded Peer before its address.
@@ -113,6 +114,10 @@ const (
 )
 
 func (l *Layer) admit(c *conn, p Peer) error {
+	if !p.IsDescribed() {
+		return protocol.Errorf(protocol.Unsupported,
+			"raft port: member %q runs a release before %s; install this release there", p.ID, featurelevel.FloorRelease)
+	}
 	if err := l.cfg.Guard.Admit(p); err != nil {
 		return err
 	}
@@ -125,7 +130,7 @@ func (l *Layer) admit(c *conn, p Peer) error {
 // Disconnect closes the connections on which the Guard has admitted a process.
 func (l *Layer) Disconnect(p Peer) {
 	l.mu.Lock()
-	conns := slices.DeleteFunc(l.openConns(), func(c net.Conn) bool { return !p.IsDescribed() || c.(*conn).admitted != p.Process })
+	conns := slices.DeleteFunc(l.openConns(), func(c net.Conn) bool { return c.(*conn).admitted != p.Process })
 	l.mu.Unlock()
 	hangUp(conns)
 }
@@ -145,10 +150,10 @@ func (l *Layer) checkOpen(addr string, timeout time.Duration) error {
 	return c.Close()
 }
 
-// admitCaller checks a raft caller with the Guard, and sends it the decision if the caller's release supports that.
+// admitCaller checks a raft caller with the Guard, and sends it the decision.
 func (l *Layer) admitCaller(c *conn, h Hello) error {
 	if h.Status != statusDescribes {
-		return l.cfg.Guard.Admit(Peer{ID: h.ID})
+		return l.admit(c, Peer{ID: h.ID})
 	}
 	p, err := readPeer(c, h.ID)
 	if err != nil {

@@ -3,6 +3,8 @@ package link
 import (
 	"bytes"
 	"encoding/hex"
+	"errors"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -40,25 +42,20 @@ func (g openGuard) Admit(p Peer) error {
 	return nil
 }
 
-func TestEarlierReleasesSendNoPeer(t *testing.T) {
+func TestAMemberThatDoesNotDescribeItselfIsRefused(t *testing.T) {
 	seen := make(openGuard, 1)
-	earlier, current := startLayer(t, "earlier", nil), startLayer(t, "current", func(c *Config) { c.Guard = seen })
-	for _, pair := range [][2]*Layer{{earlier, current}, {current, earlier}} {
-		c, err := dialLayer(t, pair[0], pair[1])
-		if err != nil {
-			t.Fatal(err)
-		}
-		s, err := pair[1].Stream().Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := make([]byte, 100)
-		_, _ = c.Write([]byte{9})
-		if n, err := s.Read(got); n != 1 || got[0] != 9 {
-			t.Errorf("raft gets %x, %v", got[:n], err)
-		}
-		if p := <-seen; p != (Peer{ID: "earlier"}) {
-			t.Errorf("the guard is asked about %+v", p)
-		}
+	old, current := startLayer(t, "old", nil), startLayer(t, "current", func(c *Config) { c.Guard = seen })
+	if _, err := dialLayer(t, current, old); protocol.KindOf(err) != protocol.Unsupported {
+		t.Errorf("a call to it gives %v", err)
+	}
+	c, err := dialLayer(t, old, current)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+		t.Errorf("its call is not closed: %v", err)
+	}
+	if len(seen) > 0 {
+		t.Errorf("the guard is asked about %+v", <-seen)
 	}
 }

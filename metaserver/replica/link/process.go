@@ -20,8 +20,7 @@ func (l *Layer) serveProcess(c *conn) {
 	}
 }
 
-// AskProcess asks which process runs member id, at addr as in DialTerm. If the member's
-// build does not know this request, the error is Unsupported.
+// AskProcess asks which process runs member id, at addr as in DialTerm.
 func (l *Layer) AskProcess(ctx context.Context, id, addr string) (p Process, err error) {
 	peer, err := l.AskPeer(ctx, id, addr)
 	return peer.Process, err

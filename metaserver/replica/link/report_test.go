@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/network/links"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -20,20 +21,21 @@ func TestTheBytesOfAReport(t *testing.T) {
 	a, b := startLayer(t, "a", nil), startLayer(t, "b", nil)
 	want := []links.Entry{{Row: links.Row{Reason: pb.Link_STALLED, Failures: 4, Streak: 2}, Peer: "c", Address: "c:1", Age: time.Minute}}
 	b.SetLinks(want)
-	for role, wantBytes := range map[Role]string{4: emptyRoomBytes, 7: emptyRoomBytes + linkBytes} {
-		c, err := a.dialMember(t.Context(), b.Addr().String(), "b", role)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := c.Write([]byte{0}); err != nil {
-			t.Fatal(err)
-		}
-		if got, err := io.ReadAll(c); err != nil || string(got) != wantBytes {
-			t.Errorf("the response to role %d is %q, %v", role, got, err)
-		}
-		_ = c.Close()
+	c, err := a.dialMember(t.Context(), b.Addr().String(), "b", 7)
+	if err != nil {
+		t.Fatal(err)
 	}
-	if got, err := a.AskReport(t.Context(), "b", b.Addr().String()); err != nil || !got.HasLinks || !slices.Equal(got.Links, want) {
+	defer c.Close()
+	if _, err := c.Write([]byte{0}); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := io.ReadAll(c); err != nil || string(got) != emptyRoomBytes+linkBytes {
+		t.Errorf("the response is %q, %v", got, err)
+	}
+	if _, err := a.dialMember(t.Context(), b.Addr().String(), "b", roleRetired); protocol.KindOf(err) != protocol.Unsupported {
+		t.Errorf("the retired role gives %v", err)
+	}
+	if got, err := a.AskReport(t.Context(), "b", b.Addr().String()); err != nil || !slices.Equal(got.Links, want) {
 		t.Errorf("the report is %+v, %v", got, err)
 	}
 }

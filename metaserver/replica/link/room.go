@@ -2,7 +2,6 @@ package link
 
 import (
 	"encoding/binary"
-	"errors"
 	"io"
 	"math"
 	"time"
@@ -52,11 +51,8 @@ const (
 //
 //	level uint8 │ length uint16 │ text │ microseconds uint32 │ length uint16 │ note │ readiness uint8
 //
-// Numbers are big endian. Older builds send only the part up to the text or the note, and read no further. Reports have
-// no length prefix, so an extended format needs a new kind of request.
-//
-// Short is sent as None, with the bit onlyShort in the readiness. Leaders up to release 0.5 refuse all new objects if one
-// member reports Short. They go on without a member that reports None, and ignore its readiness.
+// Numbers are big endian. Reports have no length prefix, so an extended format needs a new kind of request. Short is sent
+// as None, with the bit onlyShort in the readiness.
 type Room struct {
 	Level Plenty
 	// Text is a human-readable description of how much space is left, and where. If the level is Enough, it is
@@ -69,7 +65,7 @@ type Room struct {
 	// Readiness tells a leader whether to hand over to this member.
 	Readiness Readiness
 	// ReachesAll is set if new connections work between this member and every other voter. It is sent as a bit in the
-	// readiness, and only with Ready or Resting. Earlier releases then take both for Ready, and still keep their own cooldown.
+	// readiness, and only with Ready or Resting.
 	ReachesAll bool
 }
 
@@ -118,9 +114,7 @@ func readRoom(from io.Reader) (r Room, err error) {
 		return Room{}, err
 	}
 	var micros [4]byte
-	if _, err := io.ReadFull(from, micros[:]); errors.Is(err, io.EOF) {
-		return r, nil // it was sent by an older build
-	} else if err != nil {
+	if _, err := io.ReadFull(from, micros[:]); err != nil {
 		return Room{}, err
 	}
 	r.Sync = time.Duration(binary.BigEndian.Uint32(micros[:])) * time.Microsecond
@@ -128,7 +122,7 @@ func readRoom(from io.Reader) (r Room, err error) {
 		return Room{}, err
 	}
 	var readiness [1]byte
-	if _, err := io.ReadFull(from, readiness[:]); err != nil && !errors.Is(err, io.EOF) {
+	if _, err := io.ReadFull(from, readiness[:]); err != nil {
 		return Room{}, err
 	}
 	r.Readiness = Readiness(readiness[0])

@@ -19,13 +19,13 @@ func startCountingLayer(t *testing.T, id string, dials *atomic.Int32) *Layer {
 	})
 }
 
-func TestAskRoomKeepsItsConnection(t *testing.T) {
+func TestAskReportKeepsItsConnection(t *testing.T) {
 	var dials atomic.Int32
 	a, b := startCountingLayer(t, "a", &dials), startLayer(t, "b", nil)
 	expect := func(want Room, wantDials int32) {
 		t.Helper()
 		b.SetRoom(want)
-		if got, err := a.AskRoom(t.Context(), "b", b.Addr().String()); err != nil || got != want || dials.Load() != wantDials {
+		if got, err := a.AskReport(t.Context(), "b", b.Addr().String()); err != nil || got.Room != want || dials.Load() != wantDials {
 			t.Fatalf("got %+v, %v after %d dials; want %+v after %d", got, err, dials.Load(), want, wantDials)
 		}
 	}
@@ -35,44 +35,14 @@ func TestAskRoomKeepsItsConnection(t *testing.T) {
 	unmute := b.Mute()
 	expect(Room{Level: None, Text: "nothing is left"}, 2)
 	b.SetRoom(Room{})
-	if got, err := a.AskRoom(t.Context(), "b", b.Addr().String()); protocol.KindOf(err) != protocol.Busy {
+	if got, err := a.AskReport(t.Context(), "b", b.Addr().String()); protocol.KindOf(err) != protocol.Busy {
 		t.Fatalf("a mute port with enough space reports %+v, %v", got, err)
 	}
 	unmute()
 	expect(Room{}, 4)
 }
 
-// Older builds refuse the role with links, and close the connection after one response, which may lack the last fields.
-func TestAskRoomDialsOlderBuildsAgain(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ln.Close()
-	go func() {
-		for {
-			c, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			if h, _ := readHello(c); h.Role == RoleRoom {
-				_, _ = c.Write(appendText(append(Hello{Role: RoleRoom, Cluster: ours, ID: "b"}.Append(nil), byte(Short)), "little"))
-			} else {
-				_, _ = c.Write(Hello{Role: h.Role, Status: StatusUnsupported, Cluster: ours, ID: "b"}.Append(nil))
-			}
-			_ = c.Close()
-		}
-	}()
-	var dials atomic.Int32
-	a := startCountingLayer(t, "a", &dials)
-	for i := range int32(3) {
-		if got, err := a.AskRoom(t.Context(), "b", ln.Addr().String()); err != nil || got != (Room{Level: Short, Text: "little"}) || dials.Load() != 2*(i+1) {
-			t.Fatalf("call %d: got %+v, %v after %d dials", i, got, err, dials.Load())
-		}
-	}
-}
-
-func TestAnEarlierLeaderReadsShortAsNone(t *testing.T) {
+func TestShortIsSentAsNone(t *testing.T) {
 	const want = "\x02\x00\x01x\x00\x00\x00\x00\x00\x00\x83"
 	if got := (Room{Level: Short, Text: "x", Readiness: CutOff}).append(nil); string(got) != want {
 		t.Errorf("got %q, want %q", got, want)
