@@ -40,7 +40,7 @@ type Config struct {
 	UseSegments bool
 	// Key encrypts the entries; nil leaves them unencrypted.
 	Key *atrest.Key
-	// Checksums reports whether the log may get checksums (checksummed.go), which releases before 0.6 cannot read. A log
+	// Checksums reports whether the log may get checksums (checksummed.go), which the folder's format must allow. A log
 	// never loses them. It may be nil.
 	Checksums func() bool
 	// AllowDamage makes Open accept damaged entries. The caller must delete them (FindDamage) before it appends.

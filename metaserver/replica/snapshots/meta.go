@@ -54,7 +54,7 @@ func (s Snapshot) header() bundle.Header {
 	return bundle.Header{Cluster: s.Cluster, Index: s.Index, Term: s.Term, StateIndex: s.StateIndex, StateTerm: s.StateTerm, Level: s.Level}
 }
 
-// setLevel sets the feature level. Level 1 is omitted, so that meta.json keeps the form that level 1 releases expect.
+// setLevel sets the feature level. The form of meta.json omits level 1.
 func (s *Snapshot) setLevel(level uint32) {
 	if s.Level = 0; level > 1 {
 		s.Level = level
