@@ -3,7 +3,9 @@ package backup_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -21,6 +23,7 @@ import (
 	"github.com/ashlar/ashlar/integration/servers"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -39,6 +42,38 @@ func openClient(t *testing.T, meta string) *client.Client {
 		t.Fatal(err)
 	}
 	return c
+}
+
+// findBackups lists the backups that the sources have, the newest first. It fails if one cannot read a manifest.
+func findBackups(ctx context.Context, sources []inventory.Source) ([]protocol.Manifest, error) {
+	search, err := backup.FindDespiteFailures(ctx, sources, func(string, ...any) {})
+	if len(search.Failures) > 0 {
+		err = errors.New(search.Failures[0])
+	}
+	return search.Manifests, err
+}
+
+// saveBackup writes the backup that m describes into an unencrypted file.
+func saveBackup(ctx context.Context, sources []inventory.Source, m protocol.Manifest, file string) error {
+	fetched, err := backup.Fetch(ctx, sources, m, file)
+	if err != nil {
+		return err
+	}
+	return errors.Join(fetched.Save(file, nil), fetched.Close())
+}
+
+// findLosses compares a backup file with the blocks of the sources.
+func findLosses(ctx context.Context, file string, sources []inventory.Source, known []protocol.Manifest, tell backup.Teller) (backup.Loss, error) {
+	stream, err := os.ReadFile(file)
+	if err != nil {
+		return backup.Loss{}, err
+	}
+	fetched, err := backup.FetchStream(ctx, bytes.NewReader(stream), file)
+	if err != nil {
+		return backup.Loss{}, err
+	}
+	loss, err := fetched.FindLosses(ctx, sources, known, tell)
+	return loss, errors.Join(err, fetched.Close())
 }
 
 // TestWorstDay loses all metadata of a cluster that has backed it up, and restores the
@@ -81,16 +116,16 @@ func TestWorstDay(t *testing.T) {
 	}
 	servers.Close(t, nodes[0], nodes[1], meta)
 
-	sources, err := inventory.OpenFolders(folders, nil)
+	sources, err := inventory.OpenFolders(folders, atrest.Keys{}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	found, err := backup.Find(t.Context(), sources)
+	found, err := findBackups(t.Context(), sources)
 	if err != nil || len(found) == 0 || found[0].Version.Less(small.Version) {
 		t.Fatalf("found %+v, %v", found, err)
 	}
 	file := filepath.Join(dir, "backup")
-	if err := backup.Save(t.Context(), sources, found[0], file); err != nil {
+	if err := saveBackup(t.Context(), sources, found[0], file); err != nil {
 		t.Fatal(err)
 	}
 	checkLosses(t, sources, file, found, content)
@@ -189,7 +224,7 @@ func checkClosedToUsers(t *testing.T, c *client.Client) {
 // both.
 func checkLosses(t *testing.T, sources []inventory.Source, file string, found []protocol.Manifest, content []byte) {
 	t.Helper()
-	loss, err := backup.FindLosses(t.Context(), file, sources, found, backup.Teller{})
+	loss, err := findLosses(t.Context(), file, sources, found, backup.Teller{})
 	if err != nil || loss.Nodes != 2 || loss.Blocks != 2 || loss.Missing != 0 || loss.Unreadable != 0 || loss.Newer != 0 {
 		t.Errorf("nothing was lost: %+v, %v", loss, err)
 	}
@@ -199,7 +234,7 @@ func checkLosses(t *testing.T, sources []inventory.Source, file string, found []
 		sources[i] = changed{s, lost, newer}
 	}
 	var told []string
-	loss, err = backup.FindLosses(t.Context(), file, sources, found, backup.Teller{
+	loss, err = findLosses(t.Context(), file, sources, found, backup.Teller{
 		Missing: func(h protocol.Hash, size uint32) {
 			told = append(told, "missing", h.String(), strconv.Itoa(int(size)))
 		},
@@ -215,7 +250,7 @@ func checkLosses(t *testing.T, sources []inventory.Source, file string, found []
 	if err != nil || loss.Missing != 1 || loss.Unreadable != 1 || loss.Newer != 1 || !slices.Equal(told, want) {
 		t.Errorf("%+v, %v; told %q, want %q", loss, err, told, want)
 	}
-	loss, err = backup.FindLosses(t.Context(), file, sources, found, backup.Teller{Dismiss: func(h protocol.Hash) bool { return h == lost }})
+	loss, err = findLosses(t.Context(), file, sources, found, backup.Teller{Dismiss: func(h protocol.Hash) bool { return h == lost }})
 	if err != nil || loss.Missing != 0 || loss.Unreadable != 0 {
 		t.Errorf("the block was dismissed: %+v, %v", loss, err)
 	}

@@ -10,8 +10,8 @@
 // Most of the stream is Pebble's table files, which never change. Each is an object of its own, named by the file's
 // random id, and is shared by all backups that have the file. So a backup reads only new table files, and those whose
 // blocks have lost copies. What precedes and follows them, the head and the tail, are two objects of the backup's slot.
-// An object that a new backup does not use is retired, and deleted once no slot may need it. Below feature level 7, the
-// whole stream is one object.
+// An object that a new backup does not use is retired, and deleted once no slot may need it. A backup from before feature
+// level 7 is one object. It can still be restored, and is replaced like any other. No backup is made during a migration.
 //
 // Each member has other table files. So the leader takes the snapshot on the member whose files are stored already, and
 // an election stores nothing again. Only if that member stays away does the leader store its own files.

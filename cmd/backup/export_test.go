@@ -5,7 +5,6 @@ import (
 	"context"
 	"io"
 	"log/slog"
-	"math"
 	"time"
 
 	"github.com/ashlar/ashlar/metaserver"
@@ -29,25 +28,32 @@ func RunWithPeriod(ctx context.Context, s *metaserver.Server, every, period time
 }
 
 // Options replace what a leader uses, as far as they are not zero.
-type Options struct {
-	Write                 func(context.Context, io.Writer) error
-	BlockSize, MostListed int
-	// AsOneObject asks for the format of feature level 6.
-	AsOneObject bool
-}
+type Options struct{ BlockSize, MostListed int }
 
 // Make makes a backup in a slot, and returns its manifest.
 func Make(ctx context.Context, s *metaserver.Server, slot int, o Options) (protocol.Manifest, error) {
 	k := newKeeper(s, nil)
-	if o.Write != nil {
-		k.write = o.Write
-	}
-	if o.Write != nil || o.AsOneObject {
-		k.partsLevel = math.MaxUint32
-	}
 	k.blockSize, k.mostListed = cmp.Or(o.BlockSize, k.blockSize), cmp.Or(o.MostListed, k.mostListed)
-	err := k.attempt(ctx, slot, false)
+	err := k.attempt(ctx, slot)
 	return k.made, err
+}
+
+// StoreWithIndex stores the output of write as the tail of a backup, and lists its blocks in an index.
+func StoreWithIndex(ctx context.Context, s *metaserver.Server, slot int, write func(io.Writer) error) (m protocol.Manifest, err error) {
+	k := newKeeper(s, nil)
+	p, err := k.placeOf(ctx, slot)
+	if err != nil {
+		return m, err
+	}
+	c, err := k.openClient(ctx)
+	if err != nil {
+		return m, err
+	}
+	defer c.Close()
+	if m.Blocks, err = k.store(ctx, c, objectName(slot), write, k.chooseCut(p.object)...); err != nil {
+		return m, err
+	}
+	return k.storeIndex(ctx, c, p, m)
 }
 
 // ClearNext does only the first step of the next backup, like a leader that crashes. It returns the deleted backup's blocks.

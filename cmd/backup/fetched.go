@@ -176,8 +176,8 @@ func (f *Fetched) Save(path string, public []byte) error {
 	return nil
 }
 
-// FindLosses compares the backup with the blocks of the sources, as the function [FindLosses] does for an unencrypted
-// file.
+// FindLosses compares the backup with the blocks of the sources. It ignores blocks that belong to metadata backups,
+// including the backups in known.
 func (f *Fetched) FindLosses(ctx context.Context, sources []inventory.Source, known []protocol.Manifest, tell Teller) (Loss, error) {
 	return findLosses(ctx, f.folder.Path, f.db, f.checked.Secrets, sources, known, tell)
 }

@@ -2,9 +2,7 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"io"
-	"os"
 	"slices"
 	"time"
 
@@ -14,11 +12,6 @@ import (
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 )
-
-// Find lists the backups whose manifests the sources have, the newest first.
-func Find(ctx context.Context, sources []inventory.Source) ([]protocol.Manifest, error) {
-	return findManifests(ctx, sources, func(_ inventory.Source, err error) error { return err })
-}
 
 // Search is the result of FindDespiteFailures.
 type Search struct {
@@ -32,8 +25,8 @@ type Search struct {
 	Incomplete bool
 }
 
-// FindDespiteFailures is Find that retries, and then continues without the manifests which a source cannot read,
-// because other sources have them too. It calls warn for such a source.
+// FindDespiteFailures lists the backups whose manifests the sources have. It retries, and then continues without the
+// manifests which a source cannot read, because other sources have them too. It calls warn for such a source.
 func FindDespiteFailures(ctx context.Context, sources []inventory.Source, warn func(format string, args ...any)) (Search, error) {
 	var retrying []inventory.Source
 	for _, s := range sources {
@@ -140,29 +133,6 @@ func findManifests(ctx context.Context, sources []inventory.Source, failed func(
 	}
 	slices.SortStableFunc(found, func(a, b protocol.Manifest) int { return b.Version.Compare(a.Version) })
 	return found, nil
-}
-
-// Save writes the backup that m describes into a new unencrypted file for `ashlar metaserver --restore-from`, and
-// verifies every byte. If no source has a block, the error is NotFound and names the block. After an error there is no
-// file.
-func Save(ctx context.Context, sources []inventory.Source, m protocol.Manifest, path string) (err error) {
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return protocol.Errorf(protocol.InvalidArgument, "cannot create the backup file, which must not exist yet: %w", err)
-	}
-	defer func() {
-		if err = errors.Join(err, f.Close()); err != nil {
-			err = errors.Join(err, os.Remove(path))
-		}
-	}()
-	if err := Copy(ctx, f, sources, m); err != nil {
-		return err
-	}
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return protocol.Errorf(protocol.Disk, "read the backup: %w", err)
-	}
-	_, err = checkAgainst(f, m)
-	return errors.Join(err, f.Sync())
 }
 
 // Copy writes the backup that m describes to w. It verifies each block against its hash.

@@ -1,7 +1,6 @@
 package backup_test
 
 import (
-	"context"
 	"io"
 	"path/filepath"
 	"runtime"
@@ -49,9 +48,9 @@ func backUpState(t *testing.T, s *madeup.State, meta *metaserver.Server, slot in
 	resume := s.Pause()
 	defer resume()
 	clock, before := madeup.StartStopwatch(), countAllocations()
-	m, err := backup.Make(t.Context(), meta, slot, backup.Options{MostListed: 20, Write: func(_ context.Context, w io.Writer) error {
+	m, err := backup.StoreWithIndex(t.Context(), meta, slot, func(w io.Writer) error {
 		return bundle.Write(w, snapshot, bundle.Header{Cluster: meta.Cluster()})
-	}})
+	})
 	s.Must(err)
 	t.Logf("a backup has %d bytes, and its manifest %d: %v", m.Size(), len(m.Text()), clock)
 	if len(m.Index) == 0 || len(m.Text()) > 4<<10 {

@@ -8,23 +8,30 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/cmd/inventory"
 	"github.com/ashlar/ashlar/integration/servers"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
+
+// leaveBackupsToTheTest stands in for Run. A leader without it would release the pin of each backup at once.
+func leaveBackupsToTheTest(context.Context, *metaserver.Server) {}
 
 // TestIndex makes backups with more blocks than their manifests may list, and finds one again in the
 // folder of a blockserver.
 func TestIndex(t *testing.T) {
 	dir := t.TempDir()
 	folder := filepath.Join(dir, "block")
-	meta := servers.StartMeta(t, metaserver.Config{Dir: filepath.Join(dir, "meta"), Bootstrap: true, Redundancy: 1, Quorum: 1})
+	meta := servers.StartMeta(t, metaserver.Config{
+		Dir: filepath.Join(dir, "meta"), Bootstrap: true, Redundancy: 1, Quorum: 1, BackupEvery: 1000 * time.Hour, Beside: leaveBackupsToTheTest,
+	})
 	node := servers.StartBlock(t, meta, store.Dir{Path: folder})
 	c := openClient(t, meta.ClientAddr())
 	// These objects are in the metadata, and make it so large that the index has more than one block.
@@ -47,7 +54,7 @@ func TestIndex(t *testing.T) {
 
 	makeBackup(0, 10)
 	if m := makeBackup(0, 0); len(m.Index) > 0 {
-		t.Errorf("a backup of %d bytes has an index, which earlier releases cannot read", m.Size())
+		t.Errorf("a backup of only %d bytes has an index", m.Size())
 	}
 	if _, err := meta.Lookup(t.Context(), &pb.LookupRequest{Bucket: protocol.BackupBucket, Name: "index-0"}); protocol.KindOf(err) != protocol.NotFound {
 		t.Errorf("the index of the backup that was replaced: %v", err)
@@ -61,24 +68,24 @@ func TestIndex(t *testing.T) {
 	}
 	servers.Close(t, node, meta)
 
-	sources, err := inventory.OpenFolders([]string{folder}, nil)
+	sources, err := inventory.OpenFolders([]string{folder}, atrest.Keys{}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer sources[0].Close()
-	found, err := backup.Find(t.Context(), sources)
+	found, err := findBackups(t.Context(), sources)
 	if err != nil || len(found) != 2 || !slices.Equal(found[0].Index, made.Index) {
 		t.Fatalf("found %+v, %v", found, err)
 	}
 	file := filepath.Join(dir, "backup")
-	if err := backup.Save(t.Context(), []inventory.Source{lacking{sources[0], made.Index[1].Hash}}, found[0], file); protocol.KindOf(err) != protocol.NotFound {
+	if err := saveBackup(t.Context(), []inventory.Source{lacking{sources[0], made.Index[1].Hash}}, found[0], file); protocol.KindOf(err) != protocol.NotFound {
 		t.Errorf("without a block of the index: %v", err)
 	}
-	if err := backup.Save(t.Context(), sources, found[0], file); err != nil {
+	if err := saveBackup(t.Context(), sources, found[0], file); err != nil {
 		t.Fatal(err)
 	}
 	// The backup knows neither its own blocks nor those of its index. They are no loss.
-	if loss, err := backup.FindLosses(t.Context(), file, sources, found, backup.Teller{}); err != nil || loss.Newer != 0 || loss.Missing != 0 {
+	if loss, err := findLosses(t.Context(), file, sources, found, backup.Teller{}); err != nil || loss.Newer != 0 || loss.Missing != 0 {
 		t.Errorf("nothing was lost: %+v, %v", loss, err)
 	}
 }

@@ -6,12 +6,10 @@ import (
 	"errors"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/ashlar/ashlar/cmd/internal/spill"
 	"github.com/ashlar/ashlar/cmd/inventory"
-	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/metaserver/replica/bundle"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -64,17 +62,6 @@ type Teller struct {
 // scanRows is how many objects are read at a time.
 const scanRows = 10_000
 
-// FindLosses compares the metadata backup in file with the blocks that the sources hold. It ignores blocks that belong
-// to metadata backups, including the backups in known. The backup is temporarily unpacked next to file.
-func FindLosses(ctx context.Context, file string, sources []inventory.Source, known []protocol.Manifest, tell Teller) (loss Loss, err error) {
-	db, secrets, done, err := unpackBackup(file)
-	if err != nil {
-		return loss, err
-	}
-	defer func() { err = errors.Join(err, done()) }()
-	return findLosses(ctx, filepath.Dir(file), db, secrets, sources, known, tell)
-}
-
 // FindLossesOf is FindLosses for a temporary table, to which it adds rows. It keeps files in the folder scratch.
 func FindLossesOf(ctx context.Context, db *table.Pebble, scratch string, search Search, tell Teller) (Loss, error) {
 	return findLosses(ctx, scratch, db, nil, search.Usable, search.Manifests, tell)
@@ -117,7 +104,7 @@ func findLosses(
 	// A block file that the metadata does not record, and whose version is below the watermark (too old for an upload
 	// in progress), is an orphan of an upload from before the backup. It does not count as lost data.
 	watermark := inventory.VersionFromWire(row.GetWatermark())
-	gaps, missing := inventory.NewGapsIn(scratch, sources), spill.New(scratch)
+	gaps, missing := inventory.NewGaps(scratch, sources), spill.New(scratch)
 	defer func() { err = errors.Join(err, gaps.Close(), missing.Close()) }()
 	for b, err := range inventory.Compare(ctx, records, sources) {
 		if err != nil {
@@ -182,28 +169,6 @@ func findLosses(
 			tell.Unreadable(h.GetBucket(), h.GetName())
 		}
 	})
-}
-
-// unpackBackup unpacks a backup and opens its state; done closes and removes the unpacked
-// files.
-func unpackBackup(file string) (db *table.Pebble, secrets *sealed.Secrets, done func() error, err error) {
-	f, err := os.Open(file)
-	if err != nil {
-		return nil, nil, nil, protocol.Errorf(protocol.InvalidArgument, "backup: %w", err)
-	}
-	defer f.Close()
-	checked, err := replica.CheckBackup(f)
-	if err == nil {
-		_, err = f.Seek(0, io.SeekStart)
-	}
-	if err != nil {
-		return nil, nil, nil, err
-	}
-	dir := file + ".unpacked"
-	if db, err = unpackState(io.LimitReader(f, checked.Size), bundle.Folder{Dir: dir}); err != nil {
-		return nil, nil, nil, err
-	}
-	return db, checked.Secrets, func() error { return errors.Join(db.Close(), os.RemoveAll(dir)) }, nil
 }
 
 // unpackedCache is the database cache for an unpacked backup, including its memtables. It is small, because most rows

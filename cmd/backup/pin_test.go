@@ -23,6 +23,7 @@ import (
 	"github.com/ashlar/ashlar/integration/servers"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -52,7 +53,7 @@ func newSite(t *testing.T) *site {
 
 func (s *site) start(cfg metaserver.Config) {
 	cfg.ClientListen, cfg.Redundancy, cfg.Quorum = s.address, 1, 1
-	if cfg.BackupEvery > 0 {
+	if cfg.BackupEvery > 0 && cfg.Beside == nil {
 		cfg.Beside = func(ctx context.Context, m *metaserver.Server) {
 			backup.RunWithPeriod(ctx, m, cfg.BackupEvery, cmp.Or(s.period, 24*time.Hour), servers.Logger(s.t))
 		}
@@ -122,13 +123,13 @@ func (s *site) collect(h protocol.Hash) {
 // rebuild finds the newest backup on the stopped site, checks that it lacks no block, and starts from it.
 func (s *site) rebuild(generation uint32) protocol.Manifest {
 	s.t.Helper()
-	sources, err := inventory.OpenFolders([]string{filepath.Join(s.dir, "block")}, nil)
+	sources, err := inventory.OpenFolders([]string{filepath.Join(s.dir, "block")}, atrest.Keys{}, nil)
 	s.must(err)
-	found, err := backup.Find(s.t.Context(), sources)
+	found, err := findBackups(s.t.Context(), sources)
 	s.must(err)
 	file := filepath.Join(s.dir, "found"+strconv.Itoa(int(generation)))
-	s.must(backup.Save(s.t.Context(), sources, found[0], file))
-	loss, err := backup.FindLosses(s.t.Context(), file, sources, found, backup.Teller{})
+	s.must(saveBackup(s.t.Context(), sources, found[0], file))
+	loss, err := findLosses(s.t.Context(), file, sources, found, backup.Teller{})
 	if s.must(errors.Join(err, sources[0].Close())); loss.Missing+loss.Unreadable > 0 {
 		s.t.Fatalf("the newest backup lacks blocks: %+v", loss)
 	}

@@ -41,7 +41,7 @@ func (s *site) wantInNewestBackup(names ...string) {
 	s.must(err)
 	defer source.Close()
 	sources := []inventory.Source{source}
-	found, err := backup.Find(s.t.Context(), sources)
+	found, err := findBackups(s.t.Context(), sources)
 	s.must(err)
 	fetched, err := backup.Fetch(s.t.Context(), sources, found[0], filepath.Join(s.dir, "fetched"))
 	s.must(err)

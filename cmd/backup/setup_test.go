@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/blockserver/store"
-	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/cmd/inventory"
 	"github.com/ashlar/ashlar/integration/servers"
 	"github.com/ashlar/ashlar/integration/tier"
@@ -25,7 +24,7 @@ func TestNewNodeGetsABackup(t *testing.T) {
 	s.must(err)
 	defer source.Close()
 	wait.Until(t, "the new node has a manifest, and no further backup is needed", func() bool {
-		found, _ := backup.Find(t.Context(), []inventory.Source{source})
+		found, _ := findBackups(t.Context(), []inventory.Source{source})
 		change, err := s.meta.BackupSetupChange()
 		return len(found) > 0 && err == nil && change == ""
 	})
@@ -51,10 +50,10 @@ func TestBackupFromBeforeARestoreStays(t *testing.T) {
 	s.must(err)
 	defer source.Close()
 	sources := []inventory.Source{source}
-	found, err := backup.Find(t.Context(), sources)
+	found, err := findBackups(t.Context(), sources)
 	s.must(err)
 	if oldest := found[len(found)-1]; oldest.Version != before.Version {
 		t.Fatalf("the oldest backup is %s, not %s", oldest.Version, before.Version)
 	}
-	s.must(backup.Save(t.Context(), sources, before, filepath.Join(s.dir, "again")))
+	s.must(saveBackup(t.Context(), sources, before, filepath.Join(s.dir, "again")))
 }

@@ -164,7 +164,7 @@ func TestABackupWaitsForAMemberThatRestarts(t *testing.T) {
 	asked := &pb.WorkBackupAnswer{}
 	g.ask(protocol.PathWorkBackup, &pb.WorkBackupRequest{}, asked)
 	wait.Until(t, "the backup to begin", func() bool {
-		pin, _, err := g.meta.Backups().Pin(t.Context())
+		pin, err := g.meta.Backups().Pin(t.Context())
 		return err == nil && pin.GetVersion().GetCounter() > asked.GetAsked().GetCounter()
 	})
 	g.startMember(0)

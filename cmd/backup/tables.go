@@ -19,8 +19,8 @@ import (
 const (
 	// tableBlockSize is large, because every backup lists all blocks.
 	tableBlockSize = 4 << 20
-	// mostListedInParts keeps the manifest short, which every blockserver gets. Only the changes of an index are stored.
-	mostListedInParts = 2000
+	// mostListed keeps the manifest short, which every blockserver gets. Only the changes of an index are stored.
+	mostListed = 2000
 	// maxEndedGraces bounds the blocks of deleted table files that skip their grace period. Each costs a log entry.
 	maxEndedGraces = 10_000
 )

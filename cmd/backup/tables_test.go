@@ -68,7 +68,7 @@ func (s *site) wantWholeBackups(count int) {
 	source, err := inventory.OpenServer(s.t.Context(), s.node.Addr(), nil)
 	s.must(err)
 	defer source.Close()
-	found, err := backup.Find(s.t.Context(), []inventory.Source{source})
+	found, err := findBackups(s.t.Context(), []inventory.Source{source})
 	if err != nil || len(found) != count {
 		s.t.Fatalf("%d backups, not %d: %v", len(found), count, err)
 	}
@@ -201,31 +201,6 @@ func TestDamagedTableIsNotStored(t *testing.T) {
 	s.must(os.WriteFile(files[0], content, 0o600))
 	if _, err := parts.WriteTable(io.Discard, 0); protocol.KindOf(err) != protocol.Corrupt {
 		t.Error(err)
-	}
-}
-
-// TestBothFormatsInTheSlots: a cluster whose upgrade was just finalized.
-func TestBothFormatsInTheSlots(t *testing.T) {
-	tier.Need(t, tier.CI)
-	s := newSite(t)
-	defer s.stop()
-	s.restart(0)
-	s.putSmall("a", flushedObjects)
-	for slot, isOld := range []bool{true, true, false, false} {
-		_, err := backup.Make(t.Context(), s.meta, slot%protocol.BackupSlots, backup.Options{AsOneObject: isOld})
-		s.must(err)
-		if hasTables := len(s.listTables()) > 0; hasTables == isOld {
-			t.Errorf("backup %d has the wrong format", slot)
-		}
-		s.wantWholeBackups(min(slot+1, protocol.BackupSlots))
-		status := s.status()
-		n := status.Counters
-		if n.Objects != flushedObjects || n.LogicalBytes != 4000*flushedObjects || n.InlineBytes != n.LogicalBytes {
-			t.Errorf("backups count as objects: %v", n)
-		}
-		if status.BackupPlainBytes != n.LivePlainBytes || status.BackupStoredBytes != n.LiveStoredBytes {
-			t.Errorf("the backups have %d and %d bytes, of %v", status.BackupPlainBytes, status.BackupStoredBytes, n)
-		}
 	}
 }
 

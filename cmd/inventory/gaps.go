@@ -91,12 +91,9 @@ func listKnownStripes(b *pb.BlockInfoAnswer) (stripes []*stripe) {
 	return stripes
 }
 
-// NewGaps returns an empty in-memory collection of missing blocks, to be fed with the results of Compare for these
-// sources.
-func NewGaps(sources []Source) *Gaps { return NewGapsIn("", sources) }
-
-// NewGapsIn is NewGaps with bounded memory: a large collection moves to temporary files in folder. The caller must call Close.
-func NewGapsIn(folder string, sources []Source) *Gaps {
+// NewGaps returns an empty collection of missing blocks, to be fed with the results of Compare for these sources. A large
+// one moves to temporary files in folder, unless that is "". The caller must call Close.
+func NewGaps(folder string, sources []Source) *Gaps {
 	return &Gaps{sources: sources, rows: spill.New(folder)}
 }
 

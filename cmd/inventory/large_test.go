@@ -19,7 +19,7 @@ func numberedHash(n uint32) []byte {
 func TestManyGapsMoveToDisk(t *testing.T) {
 	const count = 120_000
 	judge := func(folder string) (judged uint32, folders int, err error) {
-		gaps := inventory.NewGapsIn(folder, nil)
+		gaps := inventory.NewGaps(folder, nil)
 		for i := range uint32(count) {
 			gaps.Note(inventory.Block{Hash: protocol.Hash(numberedHash(i)), Record: &pb.BlockInfoAnswer{References: 1, PlainSize: i}})
 		}

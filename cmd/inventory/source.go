@@ -48,14 +48,9 @@ type Source interface {
 	Close() error
 }
 
-// OpenFolders opens the data folders of blockservers that do not run. All folders of one
-// node become one Source. OpenFolders deletes nothing in them.
-func OpenFolders(folders []string, logger *slog.Logger) ([]Source, error) {
-	return OpenFoldersWithKeys(folders, atrest.Keys{}, logger)
-}
-
-// OpenFoldersWithKeys is OpenFolders for folders that may be encrypted.
-func OpenFoldersWithKeys(folders []string, keys atrest.Keys, logger *slog.Logger) (_ []Source, err error) {
+// OpenFolders opens the data folders of blockservers that do not run. All folders of one node become one Source.
+// OpenFolders deletes nothing in them. keys open the encrypted ones.
+func OpenFolders(folders []string, keys atrest.Keys, logger *slog.Logger) (_ []Source, err error) {
 	nodes := map[protocol.ID][]store.Dir{}
 	var order []protocol.ID
 	for _, folder := range folders {

@@ -121,7 +121,7 @@ func (c *coded) endPiece(position int) {
 
 func (c *coded) findGaps(t *testing.T, sources []inventory.Source) *inventory.Gaps {
 	t.Helper()
-	gaps := inventory.NewGaps(sources)
+	gaps := inventory.NewGaps("", sources)
 	for b, err := range inventory.Compare(t.Context(), c.listRecords, sources) {
 		if err != nil {
 			t.Fatal(err)

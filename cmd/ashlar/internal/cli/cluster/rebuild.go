@@ -176,7 +176,7 @@ func (r *rebuild) openSources(ctx context.Context, a *app.App, keys atrest.Keys)
 	for _, disk := range absent {
 		a.Screen.Notef("%s is left out: it is not in that folder; if you have it, name it with --data", disk)
 	}
-	sources, err := inventory.OpenFoldersWithKeys(folders, keys, nil)
+	sources, err := inventory.OpenFolders(folders, keys, nil)
 	for _, server := range r.servers {
 		if err == nil {
 			var found []inventory.Source
@@ -320,7 +320,7 @@ func printRebuilt(a *app.App, r rebuildResult, asked int) error {
 	a.Screen.Printf("\nNothing was changed or deleted. To begin a new group, on one machine:\n\n"+
 		"  ashlar metaserver --dir NEW-FOLDER --restore-from %s --restore-generation %d%s\n\n"+
 		"Under systemd, type `ashlar service metaserver` as root, with the flags after NEW-FOLDER.\n"+
-		"If the cluster required keys, add --require-keys: a backup from before feature level 7 does not record that.\n"+
+		"If the cluster required keys, add --require-keys: an old backup may not record that.\n"+
 		"Then start the blockservers. With `ashlar server`, add the flags after NEW-FOLDER to its line instead.\n"+
 		"Nothing is deleted until you run `ashlar gc resume`.\n", r.File, r.Generation, withKey)
 	if l.Salvageable > 0 {

@@ -78,7 +78,7 @@ func withGaps(
 	}
 	defer closeNodes(nodes)
 	sources := slices.Collect(maps.Values(nodes))
-	gaps := inventory.NewGapsIn(cmdutil.DefaultScratch(), sources)
+	gaps := inventory.NewGaps(cmdutil.DefaultScratch(), sources)
 	defer func() { err = cmp.Or(err, gaps.Close()) }()
 	for b, err := range inventory.Compare(ctx, recordsOf(c), sources) {
 		if err != nil {
