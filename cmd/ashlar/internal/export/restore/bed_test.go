@@ -61,11 +61,16 @@ func (b *bed) expectContent(name, want string) {
 
 func (b *bed) export() {
 	b.Helper()
+	b.exportKeeping(time.Hour)
+}
+
+func (b *bed) exportKeeping(keep time.Duration) {
+	b.Helper()
 	files, err := target.OpenFolder(b.folder)
 	b.must(nil, err)
 	defer files.Close()
 	b.must(export.Write(b.Context(), export.Config{
-		Client: b.from, Target: files, Buckets: []string{b.bucket}, Keep: time.Hour, TempDir: b.TempDir(),
+		Client: b.from, Target: files, Buckets: []string{b.bucket}, Keep: keep, TempDir: b.TempDir(),
 		Identities: replicate.CollectIdentities, AllowUnencrypted: true,
 	}))
 }
