@@ -6,6 +6,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -39,7 +40,7 @@ func TestTheOlderMachineKeepsASharedName(t *testing.T) {
 		"an older one":           {2, 9, true, true},
 		"a newer one":            {6, 9, true, false},
 		"a silent one":           {2, 9, false, false},
-		"one during the upgrade": {2, 8, true, true},
+		"one during a migration": {2, 8, true, true},
 	} {
 		m, status := openPeer(t)
 		status.FeatureLevel = c.level
@@ -101,5 +102,17 @@ func TestAPredecessorIsFoundByItsZoneIfItRegisteredNoMachine(t *testing.T) {
 		&pb.BlockNode{Node: 2, Zone: "a", Address: "first:7420"}, &pb.BlockNode{Node: 3, Zone: "a", Address: m.cfg.address(ports.Block(0))})
 	if nodes, _ := m.findPredecessor(status); !slices.Equal(nodes, []uint32{3}) {
 		t.Errorf("the predecessor has the nodes %v", nodes)
+	}
+}
+
+func TestNodesRegisterTheirMachineOnlyAfterTheMigration(t *testing.T) {
+	m, status := openPeer(t)
+	m.disks.Amend(func(r *disks.Record) { r.SetNames("second", "a") })
+	status.Nodes[1].Reachable = true
+	for _, level := range []uint32{featurelevel.Floor - 1, featurelevel.Floor} {
+		status.FeatureLevel = level
+		if _, err := m.followName(status); err != nil || m.registersAgain.Load() != (level == featurelevel.Floor) {
+			t.Errorf("at level %d, registersAgain is %v: %v", level, m.registersAgain.Load(), err)
+		}
 	}
 }
