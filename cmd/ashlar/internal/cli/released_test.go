@@ -25,44 +25,49 @@ var samples = map[string][]string{
 	"duration": {"250ms", "90s", "1h30m"},
 }
 
-// typedOnly are environment variables that do not work any more. They accepted a loss or
-// turned off a protection against one. That is now possible only on the command line,
-// where a person types it.
-var typedOnly = []string{
-	"ASHLAR_BLOCKSERVER_FORMAT", "ASHLAR_CLUSTER_START_GENERATION_YES", "ASHLAR_NODE_MAINTENANCE_ACCEPT_RISK",
-	"ASHLAR_NODE_REMOVE_ACCEPT_LOSS", "ASHLAR_UNDELETE_REPLACE",
-}
+// removed has the commands of the last release that are gone on purpose, with their flags and variables.
+var removed = []string{"ashlar s3 adopt"}
 
-// TestReleasedCommandsStay: scripts use the commands, flags and variables of released
-// versions. None of them may disappear, and each accepts the same values as before.
-// commands.txt has a line for each command, and below it one for each of its flags: name,
-// short form, type and variable.
+// TestReleasedCommandsStay: scripts use the commands, flags and variables of the last release. None of them may disappear
+// unannounced, and each accepts the same values as before. commands.txt has a line for each command, and below it one for
+// each of its flags: name, short form, type and variable.
 func TestReleasedCommandsStay(t *testing.T) {
 	lists, err := filepath.Glob("../../../../integration/testdata/released/*/commands.txt")
-	if err != nil || len(lists) == 0 {
-		t.Fatalf("no lists of commands: %v", err)
+	if err != nil || len(lists) != 1 {
+		t.Fatalf("only the last release must have a list of commands, but there are %q: %v", lists, err)
+	}
+	text, err := os.ReadFile(lists[0])
+	if err != nil {
+		t.Fatal(err)
 	}
 	variables := listVariables(t)
 	root := testRoot()
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
-	for _, list := range lists {
-		text, err := os.ReadFile(list)
-		if err != nil {
-			t.Fatal(err)
+	var command *cobra.Command
+	for line := range strings.Lines(string(text)) {
+		switch path, fields := strings.TrimSpace(line), strings.Fields(line); {
+		case slices.Contains(removed, path):
+			command = nil
+		case !strings.HasPrefix(line, " "):
+			command = releasedCommand(t, root, path)
+		case command != nil:
+			checkFlag(t, command, fields[0], fields[1], fields[2])
+			if v := fields[3]; v != "-" && !variables[v] {
+				t.Errorf("the variable %s is gone", v)
+			}
 		}
-		var command *cobra.Command
-		for line := range strings.Lines(string(text)) {
-			if !strings.HasPrefix(line, " ") {
-				command = releasedCommand(t, root, strings.TrimSpace(line))
-				continue
-			}
-			if fields := strings.Fields(line); command != nil {
-				checkFlag(t, command, fields[0], fields[1], fields[2])
-				if v := fields[3]; v != "-" && !variables[v] && !slices.Contains(typedOnly, v) {
-					t.Errorf("the variable %s is gone", v)
-				}
-			}
+	}
+}
+
+func TestTheChangelogNamesRemovedCommands(t *testing.T) {
+	changelog, err := os.ReadFile("../../../../CHANGELOG.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, command := range removed {
+		if !strings.Contains(string(changelog), command) {
+			t.Errorf("CHANGELOG.md must say that `%s` is gone", command)
 		}
 	}
 }
