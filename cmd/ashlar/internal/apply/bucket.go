@@ -72,13 +72,7 @@ func (s plainSetting) want(n node) (wanted[bucket], error) {
 		}
 		return old, why, err
 	}
-	w.write = func(ctx context.Context, b bucket) error {
-		if !s.BeforeLevel3 {
-			return b.Change(ctx, change)
-		}
-		_, err := b.client.SetBucket(ctx, b.name, change)
-		return err
-	}
+	w.write = func(ctx context.Context, b bucket) error { return b.Change(ctx, change) }
 	return w, err
 }
 
@@ -138,6 +132,19 @@ func (b wantedBucket) checkACL() error {
 	}
 	if findWanted(b.settings, "block-public-access").text == "true" || findWanted(b.settings, "ownership").text == string(s3.BucketOwnerEnforced) {
 		return acl.at.errorf("%s has no effect with block-public-access: true or ownership: %s; remove one of them", acl.text, s3.BucketOwnerEnforced)
+	}
+	return nil
+}
+
+// planBuckets plans the changes to all buckets.
+func planBuckets(ctx context.Context, p *Plan, c *client.Client, buckets []wantedBucket) error {
+	for _, b := range buckets {
+		creation, settings, err := b.plan(ctx, c)
+		if err != nil {
+			return err
+		}
+		p.Warnings = append(p.Warnings, settings.Warnings...)
+		p.steps = slices.Concat(p.steps, creation.steps, settings.steps)
 	}
 	return nil
 }

@@ -23,8 +23,6 @@ type Setting struct {
 	IsSwitch bool
 	// IsListed makes `ashlar bucket show` print the value, unless it is the default.
 	IsListed bool
-	// BeforeLevel3 marks a setting that works at feature level 2, and so needs no settings migration.
-	BeforeLevel3 bool
 	// Kinds are the setting kinds that must be fetched with the bucket for Text and IsDefault to work.
 	Kinds []pb.SettingKind
 

@@ -15,14 +15,14 @@ import (
 // All lists the settings in the order in which `ashlar apply` changes them.
 var All = []Setting{
 	{
-		Name: "trash", Label: "the trash retention period", BeforeLevel3: true,
+		Name: "trash", Label: "the trash retention period",
 		Help: "keep deleted and overwritten objects for this `time`, as in 7d or 36h, or off",
 		value: valueOf(parseTrash, KeepText,
 			func(b client.Bucket) time.Duration { return b.TrashKeep },
 			func(c *client.BucketChange, v time.Duration) { c.TrashKeep = &v }),
 	},
 	{
-		Name: "copies", Label: "the replication factor", BeforeLevel3: true,
+		Name: "copies", Label: "the replication factor",
 		Help: fmt.Sprintf("replication factor of new objects: a `number` of copies from 1 to %d, or default for that of the cluster", protocol.MaxRedundancy),
 		value: valueOf(parseCopies, CopiesText,
 			func(b client.Bucket) int { return b.Redundancy },

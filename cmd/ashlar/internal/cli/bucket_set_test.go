@@ -6,20 +6,21 @@ import (
 
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/integration/tier"
 )
 
-// TestIfVersionOutlivesAnAdoption takes as long as an adoption waits for old gateways.
-func TestIfVersionOutlivesAnAdoption(t *testing.T) {
-	tier.Need(t, tier.Full)
+func TestCommandsDoNotGuessAtABucketThatAwaitsItsMigration(t *testing.T) {
 	t.Parallel()
 	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
-	if _, err := cluster.Client().Put(t.Context(), s3.StateBucket, "bucket/docs", strings.NewReader("")); err != nil {
-		t.Fatal(err)
+	for _, o := range [][2]string{{"docs", "a"}, {s3.StateBucket, "bucket/docs"}} {
+		if _, err := cluster.Client().Put(t.Context(), o[0], o[1], strings.NewReader("")); err != nil {
+			t.Fatal(err)
+		}
 	}
-	code, stdout, stderr := runCommand(t, nil, "bucket", "set", "docs", "--quota", "1GB", "--trash", "7d", "--if-version", "0.0", "--endpoints", cluster.Endpoints()[0])
-	if code != 0 || !strings.Contains(stdout, "1 GB") {
-		t.Errorf("exit %d\n%s%s", code, stdout, stderr)
+	for command, want := range map[string]string{"tag get docs/a": "being migrated", "stat docs/a": "being migrated", "bucket list": "unknown"} {
+		_, stdout, stderr := runCommand(t, nil, append(strings.Fields(command), "--endpoints", cluster.Endpoints()[0])...)
+		if !strings.Contains(stdout+stderr, want) {
+			t.Errorf("%s:\n%s%s", command, stdout, stderr)
+		}
 	}
 }
 

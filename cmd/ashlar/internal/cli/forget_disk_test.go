@@ -2,18 +2,13 @@ package cli
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
-
-	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/client"
@@ -29,7 +24,7 @@ import (
 
 // TestForgetDiskWithLastCopies: a node refuses to forget a missing disk that has the only
 // copy of some blocks, unless the request accepts the loss. It does so for the command and
-// for direct requests. The command also refuses if the node is older and does not check.
+// for direct requests.
 func TestForgetDiskWithLastCopies(t *testing.T) {
 	tier.Need(t, tier.Full)
 	t.Parallel()
@@ -76,20 +71,6 @@ func TestForgetDiskWithLastCopies(t *testing.T) {
 		t.Errorf("the command: exit %d, %s", code, stderr)
 	}
 
-	// An older node does not check. So the command does.
-	addr, status := node.Addr(), node.Status()
-	servers.Close(t, node)
-	older := startOlderBlock(t, addr, status)
-	args := []string{"disk", "forget", "1", fmt.Sprintf("%x", lost.GetDisk()), "--endpoints", meta.ClientAddr()}
-	if code, _, stderr := runCommand(t, nil, args...); code == 0 || older.forgot.Load() {
-		t.Errorf("the command, with an older node: exit %d, %s", code, stderr)
-	}
-	if code, _, stderr := runCommand(t, nil, append(args, "--accept-loss")...); code != 0 || !older.forgot.Load() {
-		t.Errorf("the command with --accept-loss, with an older node: exit %d, %s", code, stderr)
-	}
-	older.stop()
-	node = servers.StartBlock(t, meta, store.Dir{Path: first}, store.Dir{Path: second})
-
 	if err := forget(true); err != nil {
 		t.Errorf("with accept_loss: %v", err)
 	}
@@ -97,39 +78,4 @@ func TestForgetDiskWithLastCopies(t *testing.T) {
 		t.Errorf("the disk is still there: %v", disks)
 	}
 	servers.Close(t, node, meta)
-}
-
-// olderBlock answers like a blockserver from before accept_loss: it forgets a disk without any
-// check.
-type olderBlock struct {
-	forgot atomic.Bool
-	stop   func()
-}
-
-func startOlderBlock(t *testing.T, addr string, status *pb.BlockserverStatus) *olderBlock {
-	t.Helper()
-	o := &olderBlock{}
-	server := rpc.NewServer(rpc.ServerConfig{Name: "older", Cluster: func() protocol.ID { return protocol.ID(status.GetCluster()) }})
-	server.HandleRaw(protocol.PathStatus, func(ctx *fasthttp.RequestCtx) error {
-		body, err := status.MarshalVT()
-		ctx.SetContentType(protocol.TypeProtobuf)
-		ctx.SetBody(body)
-		return err
-	})
-	rpc.Handle(server, protocol.PathDiskForget, func(context.Context, *pb.ForgetDiskRequest) (*pb.ForgetDiskAnswer, error) {
-		o.forgot.Store(true)
-		return &pb.ForgetDiskAnswer{}, nil
-	})
-	ln, err := net.Listen("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	done := make(chan error, 1)
-	go func() { done <- server.Serve(ln) }()
-	o.stop = func() {
-		if err := errors.Join(server.Shutdown(t.Context()), <-done); err != nil {
-			t.Error(err)
-		}
-	}
-	return o
 }

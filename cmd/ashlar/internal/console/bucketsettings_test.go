@@ -139,10 +139,12 @@ func testPlainSettings(s settingsSite) {
 
 	_, err := s.client.Put(s.Context(), s3.StateBucket, "bucket/marked", strings.NewReader(""))
 	s.must(err)
-	s.Get("/buckets/marked/settings").Expect(200, "ashlar s3 adopt marked", "Trash").ExpectNo("Add rule")
-	if p := s.Post("/buckets/marked/settings/versioning", "value", "enabled"); p.Status == 200 || !strings.Contains(p.Text(), "ashlar s3 adopt marked") {
+	_, err = s.client.Put(s.Context(), "marked", "a", strings.NewReader(""))
+	s.must(err)
+	if p := s.Get("/buckets/marked/settings"); !strings.Contains(p.Text(), "being migrated") {
 		s.Errorf("%d: %s", p.Status, p.Text())
 	}
+	s.Get("/buckets/marked/object?name=a").Expect(200, "unknown until the bucket is migrated")
 }
 
 func testCode(s settingsSite) {

@@ -45,6 +45,33 @@ func (c losingConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// startLosingRelay returns an address whose connections lead to a server through a losingConn.
+func startLosingRelay(t *testing.T, server string, loses func() bool) string {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	t.Cleanup(func() { _ = ln.Close() })
+	forward := func(to, from net.Conn) {
+		_, _ = io.Copy(to, from)
+		_ = to.Close()
+	}
+	go func() {
+		for {
+			near, err := ln.Accept()
+			if err != nil {
+				return
+			}
+			far, err := net.Dial("tcp", server)
+			if err != nil {
+				_ = near.Close()
+				continue
+			}
+			go forward(far, near)
+			go forward(near, losingConn{far, loses})
+		}
+	}()
+	return ln.Addr().String()
+}
+
 // The parts share a console, and each leaves its clock so that no failure counts for the next.
 func TestSignIn(t *testing.T) {
 	t.Parallel()
@@ -122,10 +149,11 @@ func TestSignIn(t *testing.T) {
 			now, _ := operator.Key(t.Context(), id)
 			return !proto.Equal(now.GetVersion(), unused.GetVersion()) && !isLost.Swap(true)
 		}
+		relay := startLosingRelay(t, c.Connection.Endpoints[0], losesAnswer)
 		cfg := c.Config
 		cfg.OpenWithKey = func(ctx context.Context, key access.Key) (*client.Client, error) {
 			own := c.Connection
-			own.Key, own.WrapConn = key, func(conn net.Conn) net.Conn { return losingConn{conn, losesAnswer} }
+			own.Key, own.Endpoints = key, []string{relay}
 			return client.Open(ctx, own)
 		}
 		b := c.Serve(cfg)

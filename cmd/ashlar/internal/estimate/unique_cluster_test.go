@@ -187,12 +187,6 @@ func checkRefusals(c *testCluster) {
 			t.Errorf("the cursor %v: %v", after, err)
 		}
 	}
-	askOlder := func(ctx context.Context, path string, q, response rpc.Message) error {
-		return c.c.Ask(ctx, path+"-unknown", q, response)
-	}
-	if _, err := FindUnique(t.Context(), UniqueConfig{Ask: askOlder}); !strings.Contains(fmt.Sprint(err), "upgrade all metaservers") {
-		t.Errorf("a leader without the route: %v", err)
-	}
 }
 
 // measureDisks waits until background work has ended, and returns the space of all block files.

@@ -108,7 +108,7 @@ func sortNames(status *pb.ClusterStatus, nodes []*pb.NodeInfo, names []string) (
 		if isMachine {
 			machines = append(machines, machine)
 		}
-		// Below topology.NamesLevel, a machine that is named after its host has that name only for its metaservers.
+		// Nodes that have last registered before the migration lack the name of their machine, which may be its host's.
 		if !isMachine || !hasMachine(nodes, machine) {
 			hosts = append(hosts, name)
 		}

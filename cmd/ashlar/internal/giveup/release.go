@@ -22,9 +22,6 @@ func AwaitRelease(ctx context.Context, c damage.Asker, node uint32) (kept string
 	for id := ""; ; {
 		var list pb.MemberListAnswer
 		err := c.Ask(ctx, protocol.PathMemberList, &pb.MemberListRequest{WithDisks: true}, &list)
-		if protocol.KindOf(err) == protocol.NotFound {
-			return "", nil // the release is older than `ashlar server`
-		}
 		if err != nil {
 			return "", errNotReleased(node, err)
 		}
@@ -54,7 +51,7 @@ func findOnDisk(members []*pb.MetaMember, node uint32, known string) *pb.MetaMem
 	return nil
 }
 
-// lacksResponse reports whether the leader has asked a member for its disk in vain. A leader of 0.7 asks none.
+// lacksResponse reports whether the leader has asked a member for its disk in vain. Only `ashlar server` asks.
 func lacksResponse(members []*pb.MetaMember) bool {
 	hasAsked := slices.ContainsFunc(members, func(m *pb.MetaMember) bool { return m.GetDisk() != nil })
 	return hasAsked && slices.ContainsFunc(members, func(m *pb.MetaMember) bool {

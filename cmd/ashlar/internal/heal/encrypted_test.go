@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/client/embedded"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -35,7 +36,7 @@ func (b *bed) encryptedDiskWith(hashes ...protocol.Hash) (string, atrest.Keys) {
 	s, err := store.Open(store.Config{Dirs: []store.Dir{{Path: folder}}, Keys: atrest.Keys{Root: atrest.NewRootKey()}})
 	must(b.t, err)
 	must(b.t, s.SetRegistration(protocol.ID{1}, 1, 1, []uint32{0}))
-	s.SetFeatureLevel(5)
+	s.SetFeatureLevel(featurelevel.Floor)
 	for _, h := range hashes {
 		plain, err := b.c.GetBlock(b.t.Context(), h)
 		must(b.t, err)

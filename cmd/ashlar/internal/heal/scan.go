@@ -27,9 +27,7 @@ func (h *healer) scan(ctx context.Context) error {
 	for _, q := range h.listRequests() {
 		for more := true; more; {
 			resp, err := admin.New(h.Cluster).Contents(ctx, q)
-			if protocol.KindOf(err) == protocol.NotFound {
-				return protocol.Errorf(protocol.Unsupported, "the leader runs a release that cannot list the blocks of objects; upgrade the metaservers")
-			} else if err != nil {
+			if err != nil {
 				return err
 			}
 			checked, err := h.checkPages(ctx, resp.GetPages())

@@ -242,7 +242,7 @@ func findDifference(have, want *pb.Identity) string {
 		return slices.Equal(fold(a), fold(b))
 	}
 	isSamePolicy := func(a, b *pb.InlinePolicy) bool { return proto.Equal(a, b) }
-	// Earlier releases imported a disabled group without disabledPolicy.
+	// A disabled group from an old import lacks disabledPolicy.
 	hasSameInline := slices.EqualFunc(have.InlinePolicies, want.InlinePolicies, isSamePolicy) ||
 		want.Kind == identities.Group && len(have.InlinePolicies) == 0
 	switch {

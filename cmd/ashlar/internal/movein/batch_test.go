@@ -161,7 +161,7 @@ func TestClientsAreAdmittedBeforeTheCopy(t *testing.T) {
 		t.Fatalf("a paused move must have counted, and copied nothing: %+v", s)
 	}
 	if b.load().Format == recordFormat {
-		t.Error("release 0.7 would repeat this move")
+		t.Error("an unfinished move has the format of a finished one")
 	}
 	b.copyUntil("files/a")
 	must(t, b.start(""))

@@ -20,7 +20,7 @@
 //   - No wider access: a setting of MinIO's server that restricted access stops the start, until its loss is accepted.
 //   - No lost events: the same holds for a notification rule whose target would get no events.
 //   - Only once: once clients were served, users and settings are not imported again, the cursor never goes back, and no advice
-//     repeats the move, because that would bring back what clients have deleted. Release 0.7 refuses an unfinished move.
+//     repeats the move, because that would bring back what clients have deleted.
 //   - A way back: MinIO's files change only through Free, or through the choice to free them on the way.
 //   - No weaker on the way: the move deletes an original only when its copy has been read back, survives as many failed
 //     drives, and lacks no copy or shard. It stops freeing if that gains no space.

@@ -18,7 +18,7 @@ import (
 const (
 	// recordName is an object in protocol.GatewayBucket. It is stored inline, so reading it needs no blockserver.
 	recordName = importrecord.MoveObject
-	// An unfinished move has movingFormat, which release 0.7 refuses. That release would copy again what clients have deleted.
+	// An unfinished move has movingFormat.
 	recordFormat, movingFormat = 1, 2
 	maxRecordSize              = 64 << 10
 	// maxSaveDelay is how long an order or a stop waits for a write of the record that is under way.
@@ -150,7 +150,7 @@ func (r *record) stopFreeing() {
 	r.dropPlan()
 }
 
-// end leaves a record that release 0.7 can read.
+// end drops what only an unfinished move needs.
 func (r *record) end() {
 	r.Format = recordFormat
 	r.Phase = serving

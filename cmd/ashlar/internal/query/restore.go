@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
@@ -76,10 +75,7 @@ func PlanRestore(
 	q := &pb.RestorePreviewRequest{Bucket: bucket, Prefix: prefix, At: pbversion.To(at)}
 	for {
 		var page pb.RestorePreviewAnswer
-		if err := c.Ask(ctx, protocol.PathRestorePreview, q, &page); errors.Is(err, client.ErrNotFound) && strings.Contains(err.Error(), protocol.PathRestorePreview) {
-			return plan, protocol.Errorf(protocol.Unsupported,
-				"a metaserver's release is too old to preview a restore; upgrade all metaservers, or use the command of their release")
-		} else if err != nil {
+		if err := c.Ask(ctx, protocol.PathRestorePreview, q, &page); err != nil {
 			return plan, err
 		}
 		for _, s := range page.Steps {

@@ -23,7 +23,7 @@ func (e misdirected) Unwrap() error { return e.error }
 
 // origin describes whether the source bucket is itself a replica, and of which cluster.
 type origin struct {
-	// isKnown is false if the source hides the origin, or its release is too old to report it to this key.
+	// isKnown is false if the source hides the origin from this key.
 	isKnown bool
 	// isPromoted means that the bucket is a promoted replica of some cluster. It may be set even if isKnown is false.
 	isPromoted bool
@@ -43,7 +43,7 @@ func (r *replicator) readOrigin(ctx context.Context, bucket string) (origin, err
 	case resp.GetReplicaVersion() != nil:
 		o := origin{isKnown: true, head: &pb.Replica{}, stored: pbversion.From(resp.GetReplicaVersion())}
 		return o, atSource(o.head.UnmarshalVT(resp.GetReplica()))
-	default: // Earlier releases tell only operators.
+	default: // The source cannot decode its checkpoint. readCursors says why.
 		var c *cursors
 		if c, err = readCursors(ctx, r.Source, bucket); err == nil {
 			return origin{isKnown: true, head: c.head, stored: c.headVersion}, nil

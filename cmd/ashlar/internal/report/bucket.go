@@ -23,7 +23,7 @@ type Bucket struct {
 	CodeWrites bool        `json:"code_writes,omitempty"`
 	// Version is the log version at which the settings were last changed; 0.0 for the default settings.
 	Version string `json:"version"`
-	// State is absent, implicit, marked, adopting or created. It is missing if the metaservers do not report it.
+	// State is absent, implicit, marked, adopting or created.
 	State         string `json:"state,omitempty"`
 	Owner         string `json:"owner,omitempty"`
 	Versioning    string `json:"versioning,omitempty"`
@@ -73,9 +73,7 @@ func BucketOf(b client.Bucket) Bucket {
 	out.Snapshots, out.Shows = scheduleOf(b.SnapshotSchedule), b.Shows
 	website, _ := b.Setting(pb.SettingKind_SETTING_KIND_WEBSITE)
 	out.Website, out.WebsiteSnapshot = website.Value, b.WebsiteSnapshot
-	if b.State != client.BucketUnknown {
-		out.State = b.State.String()
-	}
+	out.State = b.State.String()
 	if b.State > client.BucketAbsent {
 		out.Owner = cmp.Or(b.Owner, protocol.DefaultOwner)
 		out.Versioning = b.Versioning.String()

@@ -53,12 +53,9 @@ func (all Gateways) FindS3URL(isLocal bool) string {
 	return cmp.Or(all.S3URL(), all.findListener((*pb.Gateway).GetS3Url, isLocal))
 }
 
-// FindConsoleURL is FindS3URL for the console.
+// FindConsoleURL is FindS3URL for the console. Sign-in links lead there, so the leader takes that URL only from operators.
 func (all Gateways) FindConsoleURL(isLocal bool) string {
-	// Sign-in links lead there, so only operators may report it. A leader of release 0.6 passes the listener's URL on from
-	// any gateway, but every release clears the S3 URL of the others.
-	ofOperators := slices.DeleteFunc(slices.Clone(all), func(g *pb.Gateway) bool { return g.GetS3Url() == "" })
-	return cmp.Or(all.ConsoleURL(), ofOperators.findListener((*pb.Gateway).GetConsoleListenerUrl, isLocal))
+	return cmp.Or(all.ConsoleURL(), all.findListener((*pb.Gateway).GetConsoleListenerUrl, isLocal))
 }
 
 // findListener prefers a URL that other machines can use too.

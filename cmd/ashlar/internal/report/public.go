@@ -24,9 +24,6 @@ type Visibility struct {
 	IgnoresACLs bool
 }
 
-// ErrOldSettings means that the visibility of a bucket is not in its settings yet.
-var ErrOldSettings = errors.New("the bucket's settings have the format of an earlier release; run ashlar s3 adopt")
-
 // WithVisibility asks for the settings that VisibilityOf needs.
 func WithVisibility() client.Option {
 	return client.WithSettings(kindPolicy, kindACL, kindBlock, kindOwnership)
@@ -34,8 +31,8 @@ func WithVisibility() client.Option {
 
 // VisibilityOf evaluates the settings of a bucket. It does not know of --minio-access.
 func VisibilityOf(b client.Bucket) (v Visibility, err error) {
-	if !slices.Contains([]client.BucketState{client.BucketCreated, client.BucketImplicit, client.BucketAbsent}, b.State) {
-		return v, ErrOldSettings
+	if err := CheckMigrated(b); err != nil {
+		return v, err
 	}
 	value := func(kind pb.SettingKind) []byte {
 		setting, _ := b.Setting(kind)

@@ -17,16 +17,15 @@ import (
 
 // Status is what `ashlar status -o json` prints.
 type Status struct {
-	Cluster      string `json:"cluster"`
-	Version      string `json:"version"`
-	AppliedIndex uint64 `json:"applied_index"`
-	Term         uint64 `json:"term"`
-	Watermark    string `json:"watermark"`
-	Redundancy   uint32 `json:"redundancy"`
-	Quorum       uint32 `json:"quorum"`
-	FeatureLevel uint32 `json:"feature_level"`
-	// Upgrade is absent if the responding metaserver runs a release before 0.5.
-	Upgrade *Upgrade `json:"upgrade,omitempty"`
+	Cluster      string   `json:"cluster"`
+	Version      string   `json:"version"`
+	AppliedIndex uint64   `json:"applied_index"`
+	Term         uint64   `json:"term"`
+	Watermark    string   `json:"watermark"`
+	Redundancy   uint32   `json:"redundancy"`
+	Quorum       uint32   `json:"quorum"`
+	FeatureLevel uint32   `json:"feature_level"`
+	Upgrade      *Upgrade `json:"upgrade,omitempty"`
 	// AutoRedundancy and AutoQuorum say that the replication factor, or the write quorum, adapts to the nodes.
 	// QuorumZones is how many zones a write quorum must span; 0 means that zones do not count.
 	AutoRedundancy bool   `json:"auto_redundancy"`

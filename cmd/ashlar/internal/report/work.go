@@ -127,7 +127,7 @@ type WorkSettings struct {
 	AwayAfterMs uint64 `json:"away_after_ms"`
 	AutoLayout  bool   `json:"auto_layout"`
 	// CodeAfterMs is the delay before a block is erasure coded. RecodeWithinMs is how long a stripe with only a few
-	// unreferenced blocks is kept before it is re-encoded. Metaservers of earlier releases leave both 0.
+	// unreferenced blocks is kept before it is re-encoded.
 	CodeAfterMs    uint64 `json:"code_after_ms"`
 	RecodeWithinMs uint64 `json:"recode_within_ms"`
 	// NeverYields says that background work does not yield to client requests.

@@ -152,7 +152,7 @@ func printAudit(cmd *cobra.Command, a *app.App, c *client.Client, filter client.
 			rows = newAuditTable(a.Screen)
 		}
 		at := "-"
-		if r.AtUnixMs != 0 { // Earlier releases gave the cluster's first row no time.
+		if r.AtUnixMs != 0 { // The first row of an old cluster has no time.
 			at = text.Time(time.UnixMilli(r.AtUnixMs))
 		}
 		rows.Print(r.Version, at, r.Kind, text.SafeName(r.Request), r.Subject())

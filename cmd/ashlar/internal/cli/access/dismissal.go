@@ -46,7 +46,7 @@ func (d *dismissal) run(ctx context.Context, c *admin.Client, x *pb.Identity) (o
 	}
 	keys, unknown, err := d.listKeys(ctx, c, x)
 	// The caller may just have ended its own access.
-	if kind := protocol.KindOf(err); !d.revokes && (kind == protocol.Unsupported || kind == protocol.Unauthorized) {
+	if !d.revokes && protocol.KindOf(err) == protocol.Unauthorized {
 		cmdutil.WarnUnlessEmpty(d.a, "any keys that the user has made for others stay valid, and are not listed: "+protocol.AsError(err).Detail)
 		return out, nil
 	}

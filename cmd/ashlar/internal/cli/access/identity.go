@@ -257,7 +257,6 @@ func (k identityCommands) deleteCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			warnings := identitysetting.WarnOfDeletion(ctx, cluster, x)
 			switch err = c.DeleteIdentity(ctx, &pb.IdentityDeleteRequest{Identity: identities.Ref(x)}); {
 			case protocol.KindOf(err) == protocol.Conflict:
 				return app.WithHint(err, fmt.Sprintf("`ashlar %s show %s` lists what uses it", k.Name(), text.QuoteIfNeeded(x.GetName())))
@@ -266,7 +265,7 @@ func (k identityCommands) deleteCommand() *cobra.Command {
 			case !k.a.Screen.JSON:
 				k.a.Screen.Notef("deleted %s %s", k.Name(), text.SafeName(x.GetName()))
 			}
-			cmdutil.PrintWarnings(k.a, warnings)
+			cmdutil.PrintWarnings(k.a, identitysetting.WarnOfDeletion(x))
 			left, err := d.run(ctx, c, x)
 			return cmp.Or(err, printIfJSON(k.a, shownIdentity{Identity: report.IdentityOf(x), leftKeys: left}))
 		})

@@ -273,8 +273,7 @@ func noteKeysOfGoneGateways(ctx context.Context, a *app.App, c *admin.Client) {
 	q := &pb.KeyExportRequest{Revoked: true}
 	for hasMore := true; hasMore; {
 		page, err := c.ExportKeys(ctx, q)
-		// Tenants may not ask, and old releases do not know the request.
-		if err != nil && !slices.Contains([]protocol.Kind{protocol.Unauthorized, protocol.NotFound, protocol.Unsupported}, protocol.KindOf(err)) {
+		if err != nil && protocol.KindOf(err) != protocol.Unauthorized { // Tenants may not ask.
 			a.Screen.Notef("could not list the keys that gateways can get back: %v", err)
 		}
 		for _, k := range page.GetKeys() {

@@ -135,7 +135,7 @@ func (k *keepFlag) Set(input string) (err error) {
 	k.period, err = export.ParseKeep(input)
 	k.isSet = true
 	k.doubt = nil
-	if errors.Is(err, export.ErrAmbiguous) { // Release 0.5 accepts it, and a timer that has it must still make its backup.
+	if errors.Is(err, export.ErrAmbiguous) { // A timer that has such a value must still make its backup.
 		k.doubt = err
 		return nil
 	}

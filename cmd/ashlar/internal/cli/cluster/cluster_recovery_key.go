@@ -83,7 +83,7 @@ func awaitRecoverySlots(ctx context.Context, a *app.App, c *client.Client, name 
 		}
 		lacking := listServersWithoutSlot(status, name)
 		switch now := status.GetRecoveryKey(); {
-		case now != "" && now != name: // earlier releases do not report the key
+		case now != "" && now != name: // It is empty while the metaservers disagree.
 			return protocol.Errorf(protocol.Changed,
 				"somebody has made another recovery key meanwhile, which ends in %s; use that one, or run the command again", now)
 		case len(lacking) == 0:

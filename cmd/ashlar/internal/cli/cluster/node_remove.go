@@ -97,8 +97,7 @@ func printRemoved(ctx context.Context, a *app.App, c *admin.Client, n uint32, co
 	if copies > 0 {
 		a.Screen.Notef("%d blocks had a copy on the removed node; `ashlar status` shows how many still have fewer copies than wanted", copies)
 	}
-	// The node is already removed, so an error here does not fail the command. An older metaserver, for example, does
-	// not support findings.
+	// The node is already removed, so an error here does not fail the command.
 	found, err := c.Findings(ctx, false)
 	if err != nil {
 		return nil

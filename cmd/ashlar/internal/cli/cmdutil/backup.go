@@ -58,7 +58,7 @@ func BackUpAfterChange(ctx context.Context, a *app.App, c *client.Client) error 
 			return checkBackupHasSecrets(ctx, c)
 		}
 		kind := protocol.KindOf(err)
-		if kind == protocol.PreconditionFailed || kind == protocol.NotFound { // backups are off, or the leader's release lacks the request
+		if kind == protocol.PreconditionFailed { // backups are off
 			a.Screen.Notef("no backup has this change yet, because the leader makes none on request; run `ashlar cluster backup FILE` now")
 			return nil
 		}

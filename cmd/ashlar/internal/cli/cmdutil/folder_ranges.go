@@ -20,8 +20,8 @@ var (
 	letterPattern = regexp.MustCompile(`^([a-z] [a-z]|[A-Z] [A-Z])$`)
 )
 
-// ExpandFolders expands ranges such as {1...4} in the names of data folders. Earlier releases took such a name
-// literally, so a name is not expanded if a folder with that literal name holds Ashlar data.
+// ExpandFolders expands ranges such as {1...4} in the names of data folders. A name is not expanded if a
+// folder with that literal name holds Ashlar data.
 func ExpandFolders(names ...string) (folders []string, err error) {
 	for _, name := range names {
 		// A plain name needs no look at its disk, which may hang.

@@ -96,7 +96,7 @@ func errNoKey() error {
 func ResolveKeyName(ctx context.Context, a *app.App, c *admin.Client, input string) (string, error) {
 	id, err := FindKeyID(ctx, a, c, input)
 	switch protocol.KindOf(err) {
-	case protocol.NotFound, protocol.Unauthorized, protocol.Unsupported:
+	case protocol.NotFound, protocol.Unauthorized:
 		return input, nil
 	}
 	return id, err

@@ -208,7 +208,7 @@ func (f *rmFlags) removeOne(ctx context.Context, a *app.App, c *client.Client, a
 func guardGatewayBucket(place string) error {
 	if o, _ := location.ParsePrefix(place); o.Bucket == protocol.GatewayBucket {
 		return protocol.Errorf(protocol.InvalidArgument,
-			"bucket %s holds the unfinished uploads, tables of parts and older settings of all buckets, which would be lost; "+
+			"bucket %s holds the unfinished uploads and tables of parts of all buckets, which would be lost; "+
 				"abort an upload with an S3 client, or delete a damaged record with `ashlar rm --force`", o.Bucket)
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // StatCommand returns `ashlar stat`.
@@ -41,6 +42,9 @@ func StatCommand(a *app.App) *cobra.Command {
 			object, err := c.Stat(cmd.Context(), o.Bucket, o.Key, client.WithVersionID(versionID), client.At(v))
 			if err != nil {
 				return at.ExplainMissing(cmd.Context(), c, o, err)
+			}
+			if err := checkAttributesKnown(cmd.Context(), c, object); err != nil {
+				a.Screen.Notef("ashlar: warning: tags and the ACL may be missing: %s", protocol.AsError(err).Detail)
 			}
 			if a.Screen.JSON {
 				return a.Screen.PrintJSON(object)

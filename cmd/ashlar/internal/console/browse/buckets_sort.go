@@ -64,7 +64,7 @@ func (v *bucketsView) readSortedPage(r *web.Request) ([]client.Bucket, error) {
 // addSizes takes buckets in the order of their names.
 func addSizes(r *web.Request, prefix string, buckets []*sizedBucket) error {
 	for u, err := range r.Client.ListUsage(r.Context(), client.WithPrefix(prefix), client.WithLevel(client.Session)) {
-		if isOutOfReach(err) {
+		if isRefusal(err) {
 			return nil
 		}
 		if err != nil {

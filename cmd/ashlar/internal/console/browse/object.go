@@ -9,6 +9,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -65,6 +66,11 @@ func versionText(v client.Version) string {
 		return ""
 	}
 	return v.String()
+}
+
+// TagsArePending reports that the migration has not reached the object's tags yet.
+func (v objectView) TagsArePending() bool {
+	return report.CheckAttributesMigrated(v.Settings, *v.Object) != nil
 }
 
 // Metadata returns the user metadata without the gateway's internal entries.
@@ -130,7 +136,7 @@ func (v *objectView) readHistory(r *web.Request) error {
 	size := client.WithPageSize(web.PageRows + 1)
 	versions, more, err := web.TakePage(query.Versions(r.Context(), r.Client, v.Bucket,
 		v.Name, size, client.StartAfterVersion(param(r, "after"), param(r, "after-version"))))
-	if err != nil && !isOutOfReach(err) {
+	if err != nil && !isRefusal(err) {
 		return err
 	}
 	if v.Pager = r.Pager(); more {

@@ -104,7 +104,7 @@ func listObjects(r *web.Request) error {
 func (v *objectsView) readActivity(r *web.Request) (err error) {
 	if u, err := r.Client.Usage(r.Context(), v.Bucket); err == nil {
 		v.Usage = &u
-	} else if !isOutOfReach(err) {
+	} else if !isRefusal(err) {
 		return err
 	}
 	v.Jobs, err = listJobs(r, v.Bucket)

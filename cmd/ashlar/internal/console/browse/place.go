@@ -2,7 +2,6 @@ package browse
 
 import (
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
@@ -40,12 +39,6 @@ func versionParam(r *web.Request, name string) (client.Version, error) {
 
 func isRefusal(err error) bool { return errors.Is(err, client.ErrUnauthorized) }
 
-// isOutOfReach reports whether err means that the key lacks the permission, or the cluster the feature level. The page
-// then omits that data.
-func isOutOfReach(err error) bool {
-	return isRefusal(err) || protocol.KindOf(err) == protocol.Unsupported
-}
-
 // listOwnFolders returns the prefixes of a bucket that the signed-in key may access by its grants and policies. Errors
 // are ignored, because the pages work without this list.
 func listOwnFolders(r *web.Request, bucket string) []string {
@@ -53,14 +46,7 @@ func listOwnFolders(r *web.Request, bucket string) []string {
 		return nil
 	}
 	own, _ := r.Admin.Ticket(r.Context(), &pb.KeyTicketRequest{FoldersIn: bucket})
-	folders := own.GetFolders()
-	for _, g := range own.GetGrants() { // Earlier releases send only these.
-		if g.GetBucket() == bucket && g.GetPrefix() != "" {
-			folders = append(folders, g.GetPrefix())
-		}
-	}
-	slices.Sort(folders)
-	return slices.Compact(folders)
+	return own.GetFolders()
 }
 
 // openBucket returns the current state of the bucket in the path.

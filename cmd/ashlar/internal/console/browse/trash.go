@@ -43,7 +43,7 @@ func listTrash(r *web.Request) error {
 		v.Pager = r.Pager(rows[web.PageRows-1].Name, rows[web.PageRows-1].Version.String())
 	}
 	u, err := r.Client.Usage(r.Context(), p.Bucket)
-	if v.Amount = u.Trash; err != nil && !isOutOfReach(err) {
+	if v.Amount = u.Trash; err != nil && !isRefusal(err) {
 		return err
 	}
 	return p.render(r, "trash.html", "trash", v)

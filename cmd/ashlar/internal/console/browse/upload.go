@@ -146,10 +146,7 @@ func beginUpload(r *web.Request, size int64) (*upload, error) {
 // foreseeRefusal rejects an upload up front unless the metaservers confirm that it may be committed. Blocks are stored
 // with the console's rights, so without this check a key that may not write could fill the disks.
 func foreseeRefusal(r *web.Request, bucket, name string, size int64) error {
-	// Below feature level 3 this check is unsupported. That is safe, because r.Client then has only the signed-in
-	// user's rights, not the console's.
-	err := r.Client.CheckQuota(r.Context(), bucket, name, size)
-	if err != nil && (protocol.KindOf(err) != protocol.Unsupported || r.Client != r.Direct) {
+	if err := r.Client.CheckQuota(r.Context(), bucket, name, size); err != nil {
 		return err
 	}
 	if size > r.ContentLength && param(r, "replaces") == "" {

@@ -10,7 +10,6 @@
 //   - No lost update. A change to the lifecycle rules, the CORS rules or the bucket policy succeeds only if they still
 //     have the version that the page displayed.
 //   - Dry run first. New lifecycle rules are stored only after a dry run of exactly these rules (dryrun.go).
-//   - No settings migration. It cannot be undone and locks out old gateways, so it is left to `ashlar s3 adopt`.
 package bucketsettings
 
 import (

@@ -57,16 +57,10 @@ func isIrreversible(change client.BucketChange) bool {
 
 func setBucket(r *web.Request, change client.BucketChange) error {
 	name := r.PathValue("bucket")
-	var err error
 	if change.Redundancy != nil {
-		err = setCopies(r, name, change)
-	} else {
-		_, err = r.Client.SetBucket(r.Context(), name, change)
+		return setCopies(r, name, change)
 	}
-	if errors.Is(err, client.ErrNotAdopted) {
-		return protocol.Errorf(protocol.KindOf(err),
-			"the settings of this bucket are in an earlier release's format; an operator must migrate them into the metadata with `ashlar s3 adopt %s`", name)
-	}
+	_, err := r.Client.SetBucket(r.Context(), name, change)
 	return err
 }
 

@@ -21,7 +21,7 @@ type settingsView struct {
 	CopiesWarning string
 	// VisitorsWarning says why visitors cannot reach a public bucket or a website.
 	VisitorsWarning string
-	// Usage is nil below feature level 3. Rules, Policy and CORS are nil if the key may not read them.
+	// Usage, Rules, Policy and CORS are nil if the key may not read them.
 	Usage  *client.Usage
 	Rules  *storedRules
 	Policy *storedPolicy
@@ -72,26 +72,14 @@ func showSettings(r *web.Request) (err error) {
 	return render(r, "settings.html", v)
 }
 
-// ifReadable returns a pointer to value. It returns nil without an error if access was denied or the cluster does not
-// support the feature.
+// ifReadable returns a pointer to value. It returns nil without an error if access was denied or the value needs a
+// newer release.
 func ifReadable[T any](value T, err error) (*T, error) {
 	if errors.Is(err, client.ErrUnauthorized) || protocol.KindOf(err) == protocol.Unsupported {
 		return nil, nil
 	}
 	return &value, err
 }
-
-// IsOldCluster reports that the cluster is below feature level 3.
-func (v settingsView) IsOldCluster() bool { return v.State == client.BucketUnknown }
-
-// NeedsAdoption reports whether the bucket's S3 settings are still stored by a gateway, and need migration.
-func (v settingsView) NeedsAdoption() bool {
-	return v.State == client.BucketMarked || v.State == client.BucketAdopting
-}
-
-// IsInLog reports whether the bucket's settings are in the metadata, so that it supports more than the trash and the
-// replication factor.
-func (v settingsView) IsInLog() bool { return !v.IsOldCluster() && !v.NeedsAdoption() }
 
 // WebsiteText returns the value of the form for the website.
 func (v settingsView) WebsiteText() (string, error) { return settingText("website", *v.Website) }
@@ -112,10 +100,13 @@ func (settingsView) CopyChoices() (choices []int) {
 
 func readBucket(r *web.Request, opts ...client.Option) (client.Bucket, error) {
 	b, err := r.Client.Bucket(r.Context(), r.PathValue("bucket"), opts...)
-	if err == nil && b.State == client.BucketAbsent {
-		err = protocol.Errorf(protocol.NoSuchBucket, "there is no bucket %s; the page Buckets lists those that you may see", b.Name)
+	if err != nil {
+		return b, err
 	}
-	return b, err
+	if b.State == client.BucketAbsent {
+		return b, protocol.Errorf(protocol.NoSuchBucket, "there is no bucket %s; the page Buckets lists those that you may see", b.Name)
+	}
+	return b, report.CheckMigrated(b)
 }
 
 func render(r *web.Request, file string, view any) error {

@@ -122,7 +122,7 @@ func (p pages) delete(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	warn(r, identitysetting.WarnOfDeletion(r.Context(), r.Direct, x))
+	warn(r, identitysetting.WarnOfDeletion(x))
 	return r.Done(offerMadeKeys(r, x, p.path()), describeDone("Deleted", x, nil))
 }
 

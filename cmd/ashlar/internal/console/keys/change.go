@@ -63,8 +63,7 @@ func editKey(r *web.Request) error {
 	if *q.Owner, err = bucketsetting.ParseOwner(readTrimmed(r, "owner")); err != nil {
 		return protocol.Errorf(protocol.InvalidArgument, "the owner must be %w", err)
 	}
-	// Send the policy only if it has really changed. Below feature level 5, any different policy text cancels the key's
-	// running jobs, even if only white space differs.
+	// The form shows the policy reformatted, so send it only if more than white space has changed.
 	if policy := readPolicy(r); report.PolicyText(policy) != report.PolicyText(k.Policy) {
 		q.Policy = &policy
 	}

@@ -80,10 +80,7 @@ func (r *Request) readPublicAccess(bucket string) (read cachedAccess, err error)
 
 func evaluateAccess(b client.Bucket) PublicAccess {
 	v, err := report.VisibilityOf(b)
-	switch {
-	case errors.Is(err, report.ErrOldSettings):
-		return PublicAccess{Unknown: Sentence(err.Error())}
-	case err != nil:
+	if err != nil {
 		return PublicAccess{Unknown: DescribeError(err)}
 	}
 	return PublicAccess{IsPublic: v.ByPolicy || v.ByACL, ByACL: v.ByACL, byPolicy: v.ByPolicy, IgnoresACLs: v.IgnoresACLs}

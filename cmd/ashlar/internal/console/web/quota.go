@@ -38,9 +38,9 @@ func (r *Request) ReadOwnerQuota() (q OwnerQuota) {
 	return q
 }
 
-// note ignores refusals, and the errors of metaservers that are too old to have quotas of owners.
+// note ignores refusals, and the absence of a limit.
 func (q *OwnerQuota) note(limit *pb.Limit, err error) {
-	expected := []protocol.Kind{protocol.NotFound, protocol.Unauthorized, protocol.Unsupported, protocol.InvalidArgument}
+	expected := []protocol.Kind{protocol.NotFound, protocol.Unauthorized}
 	if identities.HasQuota(limit) {
 		q.Limit = limit
 	} else if err != nil && !slices.Contains(expected, protocol.KindOf(err)) {

@@ -17,8 +17,7 @@ import (
 
 const (
 	// plainFormat and encryptedFormat are the marker formats of unencrypted and encrypted disks. All disks of a machine
-	// with a metadata disk have markerFormat, because earlier releases would start without the metadata. Higher formats
-	// are refused.
+	// with a metadata disk have markerFormat. Higher formats are refused.
 	plainFormat, encryptedFormat, markerFormat = 1, 2, 3
 	// maxMarker bounds the size of a disk's marker file, in bytes, and maxLost the number of lost disks that it lists.
 	maxMarker = 1 << 20
@@ -33,8 +32,8 @@ type marker struct {
 	Disk string `json:"disk,omitempty"`
 	// KeyID names the key of an encrypted disk.
 	KeyID string `json:"encrypted_with_key,omitempty"`
-	// OwnName is only set in the file, for a machine that is not named after its zone. Releases before 0.9 take the
-	// field "name" for the zone, so that field always has the zone.
+	// OwnName is only set in the file, for a machine that is not named after its zone. The field "name" always
+	// has the zone.
 	OwnName string `json:"own_name,omitempty"`
 	Record
 }
@@ -115,7 +114,7 @@ func (d *Disk) writeMarker(r Record) error {
 	return err
 }
 
-// checksumField ends a marker, and has the CRC-32 of the text before it. Releases before 0.6 ignore it and write none.
+// checksumField ends a marker, and has the CRC-32 of the text before it. Markers from before release 0.6 have none.
 const checksumField = ",\n  \"checksum\": "
 
 func appendChecksum(fields []byte) []byte {

@@ -7,8 +7,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// Release 0.8 reads only the field "name", and starts its blockservers in that zone.
-func TestAMachineKeepsItsZoneAfterARollback(t *testing.T) {
+func TestTheFieldNameOfAMarkerHasTheZone(t *testing.T) {
 	for _, name := range []string{"home", "second"} {
 		r := Record{Machine: protocol.ID{1}}
 		r.SetNames(name, "home")
@@ -16,9 +15,9 @@ func TestAMachineKeepsItsZoneAfterARollback(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var released struct{ Name string }
-		if err := json.Unmarshal(text, &released); err != nil || released.Name != "home" {
-			t.Errorf("release 0.8 puts %s into the zone %q: %v", name, released.Name, err)
+		var stored struct{ Name string }
+		if err := json.Unmarshal(text, &stored); err != nil || stored.Name != "home" {
+			t.Errorf("the marker of %s has the zone %q: %v", name, stored.Name, err)
 		}
 		m, err := parseMarker(text)
 		if err != nil || m.Name != name || m.Zone() != "home" {

@@ -100,7 +100,7 @@ func TestASpareGetsThePortsOfItsPredecessorAtTheNextStart(t *testing.T) {
 		{ID: "three", Meta: MetaEntry{Number: 3, ID: "m3"}},
 		{ID: "spare"},
 	}}
-	if r.HasRoomForMetaserver(nil, 6) || !r.HasRoomForMetaserver([]string{"failed"}, 6) {
+	if r.HasRoomForMetaserver(nil) || !r.HasRoomForMetaserver([]string{"failed"}) {
 		t.Fatal("a fourth metaserver must start only in place of a failed one")
 	}
 	r.Disks[3].Meta = MetaEntry{Number: r.FreeMetaNumber(), ID: "m4"}
@@ -115,18 +115,5 @@ func TestASpareGetsThePortsOfItsPredecessorAtTheNextStart(t *testing.T) {
 	}
 	if read.Disks[3].Meta != (MetaEntry{ID: "m4"}) || read.FreeMetaNumber() != 2 {
 		t.Errorf("the marker has %+v", read.Disks)
-	}
-}
-
-func TestNoFourthMetaserverFolderBeforeFinalization(t *testing.T) {
-	for _, failed := range []MetaEntry{{Number: 2, ID: "m2"}, {ID: "retired"}} {
-		r := Record{Disks: []Entry{{ID: "one", Meta: MetaEntry{Number: 1, ID: "m1"}}, {ID: "failed", Meta: failed}, {ID: "spare"}}}
-		if !r.HasRoomForMetaserver([]string{"failed"}, 5) {
-			t.Errorf("beside %+v, a third folder is refused", failed)
-		}
-		r.Disks = append(r.Disks, Entry{ID: "three", Meta: MetaEntry{Number: 3, ID: "m3"}})
-		if r.HasRoomForMetaserver([]string{"failed"}, 5) {
-			t.Errorf("beside %+v, a fourth folder is allowed", failed)
-		}
 	}
 }

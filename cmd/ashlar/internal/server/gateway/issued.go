@@ -102,9 +102,9 @@ func (c *IssuedCertificate) keep(ctx context.Context, cluster *client.Client) (s
 		if err = c.update(ctx, cluster); err == nil || c.used.Load() != nil {
 			break
 		}
-		if kind := protocol.KindOf(err); kind == protocol.Unsupported || kind == protocol.NotFound || kind == protocol.Unauthorized {
+		if kind := protocol.KindOf(err); kind == protocol.Unsupported || kind == protocol.Unauthorized {
 			return nil, protocol.Errorf(kind,
-				"the cluster issues no HTTPS certificate for the S3 gateway; name one with --https-cert, or upgrade the metaservers if they are older than this program: %w", err)
+				"the cluster issues no HTTPS certificate for the S3 gateway; name one with --https-cert: %w", err)
 		}
 		if !sleep.For(ctx, retryIssueEvery) {
 			return nil, ctx.Err()

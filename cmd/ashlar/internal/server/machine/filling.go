@@ -115,7 +115,7 @@ func (m *Machine) isHere(n *pb.BlockNode) bool {
 	case topology.MachineOf(n) == r.Name:
 		return m.cfg.BasePort == 0 || m.hasPortOf(n)
 	}
-	// A node that has last registered below topology.NamesLevel has only the zone.
+	// A node that has last registered before the migration has only the zone.
 	return n.GetMachine() == "" && n.GetZone() == r.Zone() && m.hasPortOf(n)
 }
 

@@ -114,8 +114,7 @@ func (m *Machine) joinCluster(ctx context.Context) error {
 	if k := protocol.KindOf(err); k == protocol.Unauthorized || k == protocol.WrongCluster {
 		return refuse("--token: %s. For a machine, run `ashlar token create --machine` in the cluster", protocol.AsError(err).Detail)
 	}
-	// A leader running an earlier release admits an unencrypted machine even if the cluster requires encryption. Check
-	// here too, so that the credentials are not written to unencrypted disks.
+	// A machine that knows its cluster does not tell the leader of unencrypted disks. The credentials must not get there.
 	isRequired := protocol.KindOf(err) == protocol.PreconditionFailed || err == nil && f.EncryptionRequired
 	if isRequired && slices.ContainsFunc(m.disks.All(), m.disks.IsPlain) {
 		return m.refusePlainDisks()

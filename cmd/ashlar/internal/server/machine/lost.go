@@ -193,7 +193,7 @@ func (m *Machine) removeInBreakGlassMode(ctx context.Context, node uint32, refus
 	defer own.Close()
 	c := admin.New(own)
 	m.log.Warn("the cluster has object lock, so a lost node is removed in break-glass mode (last-resort); the audit log has it", "node", node)
-	// The leader turns the mode on for this one change, unless it has no TLS or is of release 0.8.
+	// The leader turns the mode on for this one change, unless it has no TLS.
 	if err := c.Remove(ctx, node, true); protocol.KindOf(err) != protocol.Locked {
 		return err
 	}

@@ -84,7 +84,7 @@ func (m *Machine) askForPredecessor(ctx context.Context) (string, error) {
 	return "", err
 }
 
-// resumeFilling restores IsFilling, which release 0.5 drops when it writes the record. The caller holds m.changing.
+// resumeFilling restores IsFilling, which a record of release 0.5 lacks. The caller holds m.changing.
 func (m *Machine) resumeFilling(status *pb.ClusterStatus) error {
 	r := m.disks.Record()
 	isFormer := func(n *pb.BlockNode) bool {

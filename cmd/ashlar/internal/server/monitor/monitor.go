@@ -10,8 +10,8 @@
 // Invariants, by name:
 //   - Only looks: nothing here changes a role or any content, creates a file in a server's folders, or keeps a starting
 //     server from them.
-//   - A record is an aid: it has no secret, and a server starts even if it cannot write one. Releases from 0.7 on read
-//     each other's records, and the responses of each other's control sockets.
+//   - A record is an aid: it has no secret, and a server starts even if it cannot write one. This release and the
+//     previous one read each other's records, and the responses of each other's control sockets.
 //   - Lets disks sleep: while the leader finds a server well, none of its working disks is written to, unless a command
 //     asks for that.
 //   - Needs no quorum and no disk: it responds when the cluster is down, and gives up on a disk that hangs. But a process

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// roleFolder has the records of single roles, in the memory folder. Releases before 0.7 do not look into it.
+	// roleFolder has the records of single roles, in the memory folder.
 	roleFolder = "roles"
 	// startSuffix ends the name of the record of an `ashlar server`, which is beside the list of its disks.
 	startSuffix = ".start"

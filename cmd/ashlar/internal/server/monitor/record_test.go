@@ -12,7 +12,8 @@ import (
 )
 
 func TestARefusedCloneIsRemembered(t *testing.T) {
-	s := DescribeEnding(splitbrain.CheckRegister(&pb.RegisterRequest{}, splitbrain.Known{Node: 1, Responder: &pb.BlockserverStatus{Node: 1, Registered: true}}))
+	responder := &pb.BlockserverStatus{Identity: []byte{1}, Start: []byte{1}}
+	s := DescribeEnding(splitbrain.CheckRegister(&pb.RegisterRequest{Identity: []byte{1}}, splitbrain.Known{Node: 1, Responder: responder}))
 	if !s.IsClone {
 		t.Error(s.Error)
 	}

@@ -4,7 +4,7 @@
 // Invariants, by name:
 //   - A record is an aid: apart from advice, only the wait for an unmounted disk ([Process.ServeOnDisks]) and the refusals
 //     of a metaserver's mistyped folder and of a gateway's token of another cluster depend on it.
-//   - The folders stay as they are: nothing here creates a file in them, so earlier releases open them.
+//   - The folders stay as they are: nothing here creates a file in them.
 //   - No flood: the metaservers report for the cluster. Other roles report their own machine, and only two
 //     blockservers report that no leader responds.
 package role
