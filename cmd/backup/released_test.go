@@ -105,7 +105,7 @@ func TestBackupsWaitQuietlyForTheMigration(t *testing.T) {
 	s.awaitMigration()
 	wait.Until(t, "a backup in parts", func() bool { return len(s.listOwn("head-")) > 0 })
 	s.stop()
-	if strings.Contains(log.String(), "migrated") {
+	if strings.Contains(log.String(), "feature level") {
 		t.Errorf("a backup was tried during the migration:\n%s", &log)
 	}
 }
