@@ -13,6 +13,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/client/s3/adoption"
 	"github.com/ashlar/ashlar/internal/disk/durablefile"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/metaserver"
@@ -204,6 +205,10 @@ func (c *Cluster) startMeta(ctx context.Context, i int, ports [3]net.Listener) e
 		Timing: c.cfg.Timing, Grace: c.cfg.Grace, BlockSize: c.cfg.BlockSize, TLS: c.cfg.MetaTLS, RequireKeys: c.cfg.RequireKeys,
 		NoRequireKeys: !c.cfg.RequireKeys,
 		Keys:          c.cfg.Keys, DisksAreEncrypted: c.cfg.DisksAreEncrypted,
+	}
+	if len(used) > 0 { // The founder of a new cluster has nothing to adopt.
+		logger := cfg.Logger
+		cfg.Beside = func(ctx context.Context, s *metaserver.Server) { adoption.Run(ctx, s, logger) }
 	}
 	for _, other := range used {
 		if other != i && !cfg.Bootstrap {

@@ -37,7 +37,7 @@ var otherActions = map[string]access.Action{
 	"PutBucketEncryption":                access.PutEncryptionConfiguration, "DeleteBucketEncryption": access.PutEncryptionConfiguration,
 	"GetBucketReplication": access.GetReplicationConfiguration, "DeleteBucketReplication": access.PutReplicationConfiguration,
 
-	// These reveal only that the bucket exists. Metaservers of release 0.7 would refuse actions of their own.
+	// These reveal only that the bucket exists.
 	"GetBucketAbac": access.HeadBucket, "ListBucketAnalyticsConfigurations": access.HeadBucket, "ListBucketInventoryConfigurations": access.HeadBucket,
 	"ListBucketMetricsConfigurations": access.HeadBucket, "ListBucketIntelligentTieringConfigurations": access.HeadBucket,
 }

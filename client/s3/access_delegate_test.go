@@ -134,7 +134,7 @@ func TestGatewayGrant(t *testing.T) {
 		"ListingOnlyVersions": testListingOnlyVersions,
 		"Facts":               testFacts, "FactsOfUploads": testFactsOfUploads, "OwnersOfKeys": testOwnersOfKeys, "Vouching": testVouching,
 		"NotAdopted": testNotAdopted, "Renewal": testRenewal, "NoComplaintToStrangers": testNoComplaintToStrangers, "WriteOnly": testWriteOnly,
-		"RightsToLocks": testRightsToLocks, "RequiredConditions": testRequiredConditions, "RefusedDeletes": testRefusedDeletes,
+		"OldGateway": testOldGateway, "RightsToLocks": testRightsToLocks, "RequiredConditions": testRequiredConditions, "RefusedDeletes": testRefusedDeletes,
 	}) {
 		t.Run(name, func(t *testing.T) { part(t, shared.in(t)) })
 	}
@@ -203,7 +203,6 @@ func testDoesNothingElse(t *testing.T, g *granted) {
 	refused := map[string]error{
 		"list keys":          firstError(ops.Keys(ctx)),
 		"make a key":         errorOf(ops.CreateKey(ctx, &pb.KeyCreateRequest{Grants: []*pb.Grant{{Verbs: uint32(access.All)}}})),
-		"get a signing key":  errorOf(ops.SigningKeys(ctx, g.key.ID, "20260102", "here", "s3")),
 		"list nodes":         errorOf(ops.Nodes(ctx, false, false)),
 		"read the audit":     firstError(c.Audit(ctx, client.AuditFilter{})),
 		"create a bucket":    errorOf(c.CreateBucket(ctx, "new", client.BucketChange{})),
@@ -238,7 +237,7 @@ func testDoesNothingElse(t *testing.T, g *granted) {
 // askForTicket shows a signature that key has made on a day.
 func (g *granted) askForTicket(c *client.Client, key s3.OneKey, day time.Time) *pb.KeyTicketAnswer {
 	g.t.Helper()
-	q := &pb.KeyTicketRequest{Id: key.ID, Day: day.UTC().Format("20060102"), Region: "here", Texts: [][]byte{[]byte("text")}}
+	q := &pb.KeyTicketRequest{Id: key.ID, Day: day.UTC().Format("20060102"), Region: "here", Texts: [][]byte{[]byte("text")}, SupportsLoad: true}
 	mac := hmac.New(sha256.New, g.secretOf(key).SigningKey(q.Day, q.Region, "s3"))
 	mac.Write(q.Texts[0])
 	q.Signature = mac.Sum(nil)
@@ -657,37 +656,34 @@ func testVouching(_ *testing.T, g *granted) {
 	w.must(204, "DELETE", "/lent/a?versionId="+id, "")
 }
 
-// testNotAdopted: an ACL outside the log holds. Only a gateway without an operator's rights adopts the bucket for it.
+// testNotAdopted: a gateway without an operator's rights refuses nobody whom an ACL outside the log may allow.
 func testNotAdopted(t *testing.T, g *granted) {
-	gateway, operator := g.gateway(s3.Config{Client: g.c, AllowPublic: true}), g.as(g.key)
-	gateway.KeepOldWay()
-	operator.server = g.listen(gateway)
-	mustBe := func(state client.BucketState) {
-		t.Helper()
-		if b, err := g.c.Bucket(t.Context(), "marked"); err != nil || b.State != state {
-			t.Fatalf("the bucket is %v, not %v: %v", b.State, state, err)
+	gateway := g.gateway(s3.Config{AllowPublic: true})
+	gateway.WaitForAdoption(0)
+	g.server = g.listen(gateway)
+	g.fillOldBucket("marked")
+	stranger := g.as(g.newKey("erin", everything))
+	for _, got := range []reply{g.anonymous("GET", "/marked/opened", ""), stranger.do("GET", "/marked/opened", ""), g.do("GET", "/marked/opened", "")} {
+		g.responses(got, 503, "SlowDown")
+	}
+	g.adopt("marked")
+	g.checkOldBucket("marked")
+	stranger.must(200, "GET", "/marked/opened", "")
+
+	// The leader would adopt whatever is planted.
+	g.check(g.c.Put(t.Context(), "not-marked", "name", strings.NewReader("secret")))
+	planter := g.connect(g.newKey("", "all:"+s3.StateBucket))
+	for _, name := range []string{"bucket/not-marked", "setting/not-marked/bucket/acl"} {
+		if _, err := planter.Put(t.Context(), s3.StateBucket, name, strings.NewReader("")); !errors.Is(err, client.ErrUnauthorized) {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
-	operator.must(200, "PUT", "/marked", "")
-	for _, name := range []string{"public", "private", "gone"} {
-		g.must(200, "PUT", "/marked/"+name, "content", "X-Amz-Acl", "public-read")
-	}
-	g.must(200, "PUT", "/marked/private?acl", "", "X-Amz-Acl", "private")
-	g.must(204, "DELETE", "/marked/gone", "")
-	g.as(g.newKey("", "read:marked")).must(403, "PUT", "/marked/private?acl", "", "X-Amz-Acl", "public-read")
-	g.as(g.newKey("erin", "read:marked")).must(200, "GET", "/marked/private", "")
-	g.responses(operator.anonymous("GET", "/marked/public", ""), 200, "")
-	for _, w := range []*world{operator, g.world} {
-		g.responses(w.anonymous("GET", "/marked/private", ""), 403, "AccessDenied")
-		g.responses(w.anonymous("PUT", "/marked/public", ""), 403, "AccessDenied")
-	}
-	mustBe(client.BucketMarked)
-	g.responses(g.anonymous("GET", "/marked/public", ""), 200, "")
-	mustBe(client.BucketCreated)
-	g.responses(g.anonymous("GET", "/marked/private", ""), 403, "AccessDenied")
+}
 
-	// The old ACL of a copy's target does not lift the policy of its source.
-	operator.must(200, "PUT", "/marked-open", "", "X-Amz-Acl", "public-read-write")
-	g.setPolicy("marked", `{"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "BUCKET/*", "Condition": {"StringEquals": {"aws:PrincipalType": "Anonymous"}}}`)
-	g.responses(operator.anonymous("PUT", "/marked-open/copy", "", "X-Amz-Copy-Source", "marked/public"), 403, "AccessDenied")
+// testOldGateway: a gateway that would enforce no rate limits gets no ticket.
+func testOldGateway(t *testing.T, g *granted) {
+	_, err := admin.New(g.own).Ticket(t.Context(), &pb.KeyTicketRequest{Id: g.key.ID, Day: "20260102"})
+	if protocol.KindOf(err) != protocol.Unsupported || !strings.Contains(err.Error(), "upgrade it") {
+		t.Error(err)
+	}
 }

@@ -34,8 +34,7 @@ func (q *request) getPolicy() error {
 	return err
 }
 
-// putPolicy stores a bucket policy. It validates the policy first, so that an invalid one does not trigger the
-// migration of the bucket's legacy settings (Adopt).
+// putPolicy stores a bucket policy.
 func (q *request) putPolicy() error {
 	src, err := q.openContent()
 	if err != nil {

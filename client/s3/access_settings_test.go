@@ -132,9 +132,6 @@ func testOwners(t *testing.T, w *world) {
 		alice.must(204, "DELETE", "/owners/"+name, "")
 	}
 	alice.must(204, "DELETE", "/owners", "")
-	for e := range w.c.List(t.Context(), s3.StateBucket, client.WithPrefix("setting/owners/")) {
-		t.Errorf("%s is left", e.Name)
-	}
 	alice.must(200, "PUT", "/owners", "")
 	if got := alice.anonymous("GET", "/owners", ""); got.status != 403 {
 		t.Errorf("a bucket that was made again: %d", got.status)
@@ -272,22 +269,6 @@ func testTags(t *testing.T, w *world) {
 		if got := tags("/tags/parts"); got != "of=parts;" {
 			t.Errorf("tags of a multipart upload: %s", got)
 		}
-	}
-
-	// Only what is said about objects that exist stays.
-	for _, name := range []string{"parts", "1", "2"} {
-		w.must(200, "PUT", "/tags/"+name, "")
-		w.must(200, "PUT", "/tags/"+name+"?tagging", xml("a", "b"))
-	}
-	w.must(200, "POST", "/tags?delete", "<Delete><Object><Key>1</Key></Object><Object><Key>2</Key></Object></Delete>")
-	left := 0
-	for _, err := range w.c.List(t.Context(), s3.StateBucket, client.WithPrefix("setting/tags/object/")) {
-		if left++; err != nil {
-			t.Fatal(err)
-		}
-	}
-	if w.oldWay && left != 2 || !w.oldWay && left != 0 { // of parts, and of name, which says that its first tags are deleted
-		t.Errorf("%d settings are left", left)
 	}
 
 	w.must(200, "PUT", "/tags?tagging", xml("team", "x"))

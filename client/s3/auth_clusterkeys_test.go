@@ -2,14 +2,12 @@ package s3_test
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -71,8 +69,6 @@ func TestClusterKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var passed atomic.Int64
-	keys.SetNow(func() time.Time { return time.Unix(0, passed.Load()) })
 	gateway, err := s3.New(s3.Config{Client: operator, Keys: keys})
 	if err != nil {
 		t.Fatal(err)
@@ -187,22 +183,8 @@ func TestClusterKeys(t *testing.T) {
 	}
 	refused("a revoked key", docs, "InvalidAccessKeyId")
 
-	if _, err := keys.FindKey(t.Context(), docs.ID, s3.SigningPlace{}); !errors.Is(err, client.ErrNotFound) {
-		t.Errorf("a revoked key: %v", err)
-	}
-	// Without the cluster, only what was refused recently is known to be refused.
-	ended, cancel := context.WithCancel(t.Context())
-	cancel()
-	find := func(id string) error {
-		_, err := keys.FindKey(ended, id, s3.SigningPlace{Day: "20260102", Region: "here"})
-		return err
-	}
-	if err := find(docs.ID); !errors.Is(err, client.ErrNotFound) {
-		t.Errorf("a key that was just refused: %v", err)
-	}
-	passed.Add(int64(s3.KeyMemory))
-	if err := find(docs.ID); err == nil || errors.Is(err, client.ErrNotFound) {
-		t.Errorf("a key that was refused some time ago: %v", err)
+	if _, err := keys.FindKey(t.Context(), all.ID, s3.SigningPlace{}); protocol.KindOf(err) != protocol.Unsupported {
+		t.Errorf("a key without a signature: %v", err)
 	}
 }
 

@@ -64,23 +64,11 @@ func refuseUnsigned(what string) error {
 }
 
 // identify finds the key that has made a signature.
-func (q *request) identify(s *signature) error {
-	err := errNoTickets
+func (q *request) identify(s *signature) (err error) {
 	if q.gateway.tickets != nil {
-		q.ticket, err = q.gateway.tickets.find(q.ctx(), s)
-	}
-	switch {
-	case err == nil:
-		q.keyID, q.key, q.actor = s.id, Key{Owner: q.ticket.owner}, q.ticket.actor
-		select {
-		case <-q.ticket.visitLeader:
-			*q.http = *q.http.WithContext(readproof.With(q.ctx(), nil))
-		default:
-		}
-	case protocol.KindOf(err) == protocol.Unsupported:
-		err = q.identifyWithoutTicket(s)
-	case asS3(err).Code == signatureMismatch:
-		q.keyID = s.id // The access log names it.
+		err = q.identifyByTicket(s)
+	} else {
+		err = q.identifyByLocalKey(s)
 	}
 	if err != nil {
 		return explainKey(s.id, err)
@@ -89,9 +77,25 @@ func (q *request) identify(s *signature) error {
 	return q.countForKey()
 }
 
-// identifyWithoutTicket authenticates a request without delegating to the metaservers. It is used for gateway-local
-// access keys, and for cluster keys below feature level 3.
-func (q *request) identifyWithoutTicket(s *signature) (err error) {
+// identifyByTicket has the metaservers authenticate a request with a key of the cluster.
+func (q *request) identifyByTicket(s *signature) (err error) {
+	if q.ticket, err = q.gateway.tickets.find(q.ctx(), s); err != nil {
+		if asS3(err).Code == signatureMismatch {
+			q.keyID = s.id // The access log names it.
+		}
+		return err
+	}
+	q.keyID, q.key, q.actor = s.id, Key{Owner: q.ticket.owner}, q.ticket.actor
+	select {
+	case <-q.ticket.visitLeader:
+		*q.http = *q.http.WithContext(readproof.With(q.ctx(), nil))
+	default:
+	}
+	return nil
+}
+
+// identifyByLocalKey authenticates a request with a key that Config.Keys finds.
+func (q *request) identifyByLocalKey(s *signature) (err error) {
 	if q.key, err = q.gateway.cfg.Keys.FindKey(q.ctx(), s.id, s.at); err != nil {
 		return err
 	}

@@ -86,9 +86,6 @@ func TestSignatures(t *testing.T) {
 	w.must(200, "PUT", "/docs", "")
 	w.mustRespondV2("a key of the cluster", "docs", "")
 	w.mustRespondV2("outside of its scope", "other", "AccessDenied")
-	if key, err := keys.FindKey(t.Context(), w.key.ID, s3.SigningPlace{}); err != nil || key.Secret != "" {
-		t.Errorf("the gateway has a secret, or %v", err)
-	}
 	t.Run("links", func(t *testing.T) { testLinksV2(t, w.in(t)) })
 	t.Run("form policies", func(t *testing.T) { testFormPolicies(t, w.in(t)) })
 	t.Run("repeated parameters", func(t *testing.T) { testRepeatedParameters(t, w.in(t)) })

@@ -17,6 +17,15 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
+const (
+	// keyMemory is how long a gateway caches a ticket or a refusal. The metaservers refuse the ticket of a revoked key
+	// at once.
+	keyMemory = 5 * time.Second
+	// maxKeys bounds the cache of keys and STS sessions, which has an entry per day and region, and also the cache of
+	// refused ids.
+	maxKeys = 10000
+)
+
 // tickets fetches and caches delegation tickets, which let the gateway act for a cluster key whose signature it has
 // seen.
 type tickets struct {
@@ -29,8 +38,6 @@ type tickets struct {
 	refused map[signer]refusedSigner
 	// shownToLeader has the time at which a request of each key was last sent to the leader on purpose.
 	shownToLeader map[string]time.Time
-	// unsupported is when the cluster last responded that it issues no delegation tokens to this gateway.
-	unsupported time.Time
 }
 
 // newTickets returns a cache of delegation tokens, or nil unless the gateway uses the cluster's access keys.
@@ -117,17 +124,14 @@ func (s *signature) use() signerUse {
 }
 
 // find returns a delegation token (ticket) for the access key that made signature s. It fails with client.ErrNotFound
-// if there is no such key, and with protocol.Unsupported if the cluster issues no such tokens to this gateway.
+// if there is no such key.
 func (k *tickets) find(ctx context.Context, s *signature) (*ticketOfKey, error) {
 	now, use := time.Now(), s.use()
 	s.arrived = now
 	k.mu.Lock()
 	known, refused := k.known[use], k.refused[use.signer]
-	tooOld := !k.unsupported.IsZero() && now.Sub(k.unsupported) < keyMemory
 	k.mu.Unlock()
 	switch {
-	case tooOld:
-		return nil, errNoTickets
 	case access.CheckAnyID(s.id) != nil:
 		return nil, client.ErrNotFound
 	case len(s.token) > access.MaxToken || !utf8.ValidString(s.token):
@@ -156,9 +160,6 @@ func (k *tickets) find(ctx context.Context, s *signature) (*ticketOfKey, error) 
 	return t, s.verify([][]byte{t.signingKey}) // The chunks of the body need the key.
 }
 
-var errNoTickets error = protocol.Errorf(protocol.Unsupported,
-	"the gateway cannot act for its clients; that needs feature level 3 and a key with the grant gateway")
-
 const signatureMismatch = "SignatureDoesNotMatch"
 
 var errNotSigned error = refuse(signatureMismatch,
@@ -179,12 +180,6 @@ func (k *tickets) ask(ctx context.Context, s *signature, first access.Ticket) (*
 	ans, err := k.admin.Ticket(ctx, q)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if ans.GetOutcome() == pb.KeyTicketAnswer_NOT_A_GATEWAY {
-		err = errNoTickets
-	}
-	if protocol.KindOf(err) == protocol.Unsupported {
-		k.unsupported = now
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -195,6 +190,8 @@ func (k *tickets) ask(ctx context.Context, s *signature, first access.Ticket) (*
 	}
 	switch ans.GetOutcome() {
 	case pb.KeyTicketAnswer_GIVEN:
+	case pb.KeyTicketAnswer_NOT_A_GATEWAY:
+		return nil, errNotAGateway
 	case pb.KeyTicketAnswer_NO_KEY:
 		return remember(client.ErrNotFound)
 	case pb.KeyTicketAnswer_EXPIRED_TOKEN:
@@ -227,6 +224,25 @@ func (k *tickets) ask(ctx context.Context, s *signature, first access.Ticket) (*
 		addBounded(k.known, use, append([]*ticketOfKey{t}, others[:min(len(others), maxSecrets-1)]...))
 	}
 	return t, nil
+}
+
+// addBounded adds a value to a cache of maxKeys entries. A full cache evicts one at random, so that many STS sessions
+// do not make all clients miss at once.
+func addBounded[K comparable, V any](m map[K]V, key K, value V) {
+	if _, known := m[key]; !known && len(m) >= maxKeys {
+		for other := range m {
+			delete(m, other)
+			break
+		}
+	}
+	m[key] = value
+}
+
+func grantsFromWire(wire []*pb.Grant) (grants access.Grants) {
+	for _, g := range wire {
+		grants = append(grants, access.Grant{Verbs: access.Verbs(g.GetVerbs()), Bucket: g.GetBucket(), Prefix: g.GetPrefix()})
+	}
+	return grants
 }
 
 // renewTicket resends the request's signature to get a new delegation token. The old one was refused because it expired

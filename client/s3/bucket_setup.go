@@ -12,8 +12,7 @@ import (
 )
 
 // Bucket creates a bucket and changes its S3 settings without a gateway, in the format that gateways read. It does no
-// authorization itself. While the bucket's settings are in the legacy format, its client needs write access to
-// StateBucket.
+// authorization itself.
 type Bucket struct {
 	gateway *Gateway
 	name    string
@@ -42,7 +41,7 @@ func OpenBucket(c *client.Client, name string) (*Bucket, error) {
 // ends the iteration.
 func CreatedBuckets(ctx context.Context, c *client.Client) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
-		for b, err := range newGateway(Config{Client: c}).listBuckets(ctx, "", "") {
+		for b, err := range c.ListBuckets(ctx) {
 			if b.State != client.BucketImplicit && !yield(b.Name, err) {
 				return
 			}
@@ -72,8 +71,7 @@ func (b *Bucket) Create(ctx context.Context) error {
 	return err
 }
 
-// Change is like Client.SetBucket, but first migrates the bucket's legacy settings if the change requires it (see
-// Adopt).
+// Change is like Client.SetBucket, but waits for some seconds if the cluster has yet to adopt the bucket.
 func (b *Bucket) Change(ctx context.Context, change client.BucketChange) error {
 	return b.change(ctx, func(client.Bucket) (client.BucketChange, error) { return change, nil })
 }
@@ -111,7 +109,7 @@ func (b *Bucket) change(ctx context.Context, build func(client.Bucket) (client.B
 	if err != nil {
 		return asInvalid(err)
 	}
-	return b.gateway.changeBucket(ctx, row, change)
+	return b.gateway.changeBucket(ctx, b.name, change)
 }
 
 // Tags are the tags of a bucket by their keys.

@@ -8,8 +8,8 @@
 //
 // S3 clients and the SDK see the same objects and buckets. S3-only object properties are kept in user metadata, under
 // keys that begin with "s3:", which no S3 client can write. The metaservers store buckets, their settings, and the
-// tags, ACLs and owners of objects; the gateway only translates them. A bucket from feature level 2 keeps these as
-// objects in [StateBucket] until [Adopt] migrates them (adopt_rows.go, internal/legacy).
+// tags, ACLs and owners of objects; the gateway only translates them. A bucket that has these in the format of
+// release 0.2 is not served until the leader has adopted it (bucket_adoption.go).
 //
 // Invariants, by name:
 //
@@ -67,5 +67,4 @@
 //	programs   what particular S3 clients need
 //	import     the importer
 //	move       reads, listings and changes of names that a stopped MinIO still has (internal/minio/moving)
-//	adopt      migration of buckets of feature level 2 into the log
 package s3

@@ -4,7 +4,6 @@ import (
 	"encoding/xml"
 	"slices"
 
-	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -103,13 +102,10 @@ func (q *request) getBucketEncryption() error {
 
 func (q *request) findBucketEncryption() (c encryptionConfiguration, found bool, err error) {
 	b, err := q.gateway.findBucket(q.ctx(), q.bucket, bucketEncryption.kind)
-	switch kind := protocol.KindOf(err); {
-	case err == nil:
-		return bucketEncryption.of(b)
-	case !q.row.EncryptionRequired && (kind == protocol.Unauthorized || kind == protocol.InvalidArgument || kind == protocol.Unsupported):
-		return c, false, nil // Below feature level 4, the metaservers do not know the setting.
+	if err != nil {
+		return c, false, err
 	}
-	return c, false, err
+	return bucketEncryption.of(b)
 }
 
 func (q *request) deleteBucketEncryption() error {

@@ -66,8 +66,7 @@ func (q *request) putNotifications() error {
 		return err
 	}
 	rules, err := document.toRules()
-	// Skip an empty rule list for a bucket with legacy settings. It has no rules to remove, and the change would
-	// trigger an irreversible migration.
+	// Skip an empty rule list for an implicit bucket. It has no rules to remove, and the change would make it a created one.
 	if err == nil && (len(rules) > 0 || q.row.State == client.BucketCreated) {
 		err = q.changeBucket(withSettings(client.NotificationSetting(rules)))
 	}

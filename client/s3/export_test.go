@@ -9,13 +9,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/access"
 )
 
-// No gateway of an earlier release runs in these tests.
-func init() { oldGatewayMemory = time.Millisecond }
-
-// KeepOldWay makes g create buckets as it does in an upgraded cluster, before g is used.
-func (g *Gateway) KeepOldWay() {
-	g.createsRows = func(context.Context, string) (bool, error) { return false, nil }
-}
+// WaitForAdoption sets how long requests wait for the adoption of their bucket, before g is used.
+func (g *Gateway) WaitForAdoption(timeout time.Duration) { g.buckets.wait = timeout }
 
 // SwapTicket makes g take ticket for one that it has just got, and reports whether it had another. g must have served
 // one key, though perhaps on two days.
@@ -43,12 +38,6 @@ func (g *Gateway) KnowsRateLimit(ctx context.Context, subject string) bool {
 
 // Waiting returns how many requests wait for memory.
 func (g *Gateway) Waiting() int { return int(g.admission.queue.length.Load()) }
-
-// SetNow replaces the clock of k, before k is used.
-func (k *ClusterKeys) SetNow(now func() time.Time) { k.now = now }
-
-// KeyMemory is keyMemory.
-const KeyMemory = keyMemory
 
 // CanWrite is canWrite.
 var CanWrite = canWrite

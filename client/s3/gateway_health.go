@@ -21,8 +21,7 @@ const healthOperation = "CheckHealth"
 // probes. So these paths respond as they do in MinIO.
 const healthPrefix = "/minio/health/"
 
-// A health check can ask for more in a header. Unlike a new path, it does not fail on an earlier release. The Helm
-// chart repeats the header with another value. That cancels the check, except on release 0.6, which reads only the first.
+// A health check can ask for more in a header. Repeating the header with another value cancels the check.
 const checkHeader, redundancyCheck = "X-Ashlar-Check", "redundancy"
 
 // MinIO's clients read these headers of the checks cluster and cluster/read, whatever their status.

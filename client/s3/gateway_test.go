@@ -262,11 +262,7 @@ func testBuckets(t *testing.T, w *world) {
 	if got := w.do("GET", "/buckets-1?lifecycle&withUpdatedAt=true", ""); got.code() != "NoSuchLifecycleConfiguration" {
 		t.Errorf("lifecycle, as mc asks for it: %s", got.body)
 	}
-	if w.oldWay {
-		w.responses(w.do("PUT", "/buckets-1", ""), 409, ownedByYou)
-	} else {
-		w.must(200, "PUT", "/buckets-1", "")
-	}
+	w.must(200, "PUT", "/buckets-1", "")
 	// A bucket that an SDK has made by its first object is a bucket like others.
 	if _, err := w.c.Put(t.Context(), "buckets-2", "name", strings.NewReader("x")); err != nil {
 		t.Fatal(err)
@@ -309,8 +305,5 @@ func testBuckets(t *testing.T, w *world) {
 		if got := w.do("HEAD", bucket, ""); got.status != 404 || got.body != "" {
 			t.Errorf("%s is still there: %d %q", bucket, got.status, got.body)
 		}
-	}
-	if _, err := w.c.Stat(t.Context(), s3.StateBucket, "bucket/buckets-1"); !errors.Is(err, client.ErrNotFound) {
-		t.Errorf("the marker of a deleted bucket: %v", err)
 	}
 }

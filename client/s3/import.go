@@ -169,7 +169,7 @@ func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 		return err
 	}
 	defer store.Close()
-	// Check the prerequisites: this call fails without operator rights, or below feature level 3.
+	// Check the prerequisites: this call fails without operator rights.
 	if _, err := m.Client.Cursors(ctx, StateBucket); err != nil {
 		return err
 	}

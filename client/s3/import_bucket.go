@@ -189,7 +189,7 @@ func (b *bucketImport) prepare(ctx context.Context, row client.Bucket) error {
 	}
 	if row.State != client.BucketCreated {
 		if err := Adopt(ctx, b.Client, b.place.Into); err != nil {
-			return fmt.Errorf("migrating the bucket's settings (adoption): %w", err)
+			return fmt.Errorf("adopting the bucket: %w", err)
 		}
 	}
 	if !differs {

@@ -92,7 +92,6 @@ func (q *request) showTransitionMinimum(rules lifecycle.Config) {
 type knownRules struct {
 	stored client.Version
 	rules  lifecycle.Config
-	// clocks is nil if a metaserver of an earlier release has responded.
 	clocks *pb.LifecycleClocks
 	// asked is when the gateway has last tried to read them.
 	asked time.Time

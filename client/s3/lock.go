@@ -108,7 +108,7 @@ func (q *request) putLockConfiguration() error {
 	if err != nil {
 		return err
 	}
-	if q.row.Versioning != client.VersioningEnabled { // Without this, a bucket would be adopted in vain.
+	if q.row.Versioning != client.VersioningEnabled {
 		return refuse("InvalidBucketState", "object lock needs versioning; enable that for the bucket first")
 	}
 	if err := q.changeBucket(client.BucketChange{ObjectLock: true, DefaultRetention: &d}); err != nil {

@@ -8,8 +8,10 @@ import (
 	"encoding/xml"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -28,8 +30,6 @@ type world struct {
 	c       *client.Client
 	server  *httptest.Server
 	key     s3.OneKey
-	// oldWay means that gateways keep new buckets as objects of s3.StateBucket.
-	oldWay bool
 }
 
 func newWorld(t *testing.T) *world {
@@ -51,20 +51,16 @@ func (w *world) serve(cfg s3.Config) *httptest.Server {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	if w.oldWay {
-		g.KeepOldWay()
-	}
 	server := httptest.NewServer(g)
 	w.t.Cleanup(server.Close)
 	return server
 }
 
-// upgraded returns the world of a cluster whose buckets are not adopted.
-func (w *world) upgraded() *world {
-	old := *w
-	old.oldWay = true
-	old.server = old.serve(s3.Config{})
-	return &old
+// wrapConns returns cfg with a function that replaces each new connection to a server. The SDK does not export that field.
+func wrapConns(cfg client.Config, wrap func(net.Conn) net.Conn) client.Config {
+	field := reflect.ValueOf(&cfg).Elem().FieldByName("wrapConn")
+	*(*func(net.Conn) net.Conn)(field.Addr().UnsafePointer()) = wrap
+	return cfg
 }
 
 // openBucket makes a bucket that everybody may write to. It returns a world whose gateway allows that.
@@ -217,20 +213,11 @@ func TestGateway(t *testing.T) {
 		"QuotaRace": testQuotaRace, "QuotaAndParts": testQuotaAndParts, "QuotaBeforeBody": testQuotaBeforeBody,
 		"MetadataRoom": testMetadataRoom, "DeleteInGoneBucket": testDeleteInGoneBucket,
 		"StaleETags": testStaleETags, "UnmarkedKeys": testUnmarkedKeys,
-		"LabelsInOneChange": testLabelsInOneChange, "AttributesAndSDK": testAttributesAndSDK, "DeletedBucket": testDeletedBucket,
+		"LabelsInOneChange": testLabelsInOneChange, "AttributesAndSDK": testAttributesAndSDK, "DeletedBucket": testDeletedBucket, "OldLabels": testOldLabels,
 		"PartChecksums": testPartChecksums, "LongestCompletion": testLongestCompletion, "PartOfReplacedSource": testPartOfReplacedSource,
 		"LongUploadNames": testLongUploadNames, "UploadsOfDeletedBucket": testUploadsOfDeletedBucket, "UploadsOfPrefix": testUploadsOfPrefix, "SlowBucketDelete": testSlowBucketDelete,
 		"IfRange": testIfRange, "VersionIDs": testVersionIDs, "CORSOfErrors": testCORSOfErrors,
 		"SlowUploads": testSlowUploads, "BehindProxy": testBehindProxy, "OddNames": testOddNames, "TrailerFraming": testTrailerFraming, "CutOffAtBorders": testCutOffAtBorders, "PublishedSnapshot": testPublishedSnapshot,
-	})
-}
-
-// TestGatewayBeforeAdoption runs the parts about buckets and settings on the form of the previous release.
-func TestGatewayBeforeAdoption(t *testing.T) {
-	newWorld(t).upgraded().run(map[string]func(*testing.T, *world){
-		"Buckets": testBuckets, "Owners": testOwners, "NewOwner": testNewOwner, "ACLs": testACLs, "Tags": testTags, "CORS": testCORS, "Scopes": testScopes,
-		"LabelsInOneChange": testLabelsInOneChange, "LabelsAndSDK": testLabelsAndSDK, "UnnamedSettings": testUnnamedSettings, "LongSweep": testLongSweep,
-		"DeletedBucket": testDeletedBucket, "UploadsOfDeletedBucket": testUploadsOfDeletedBucket, "SlowBucketDelete": testSlowBucketDelete,
 	})
 }
 

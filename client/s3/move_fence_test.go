@@ -1,7 +1,5 @@
 package s3_test
 
-//lint:file-ignore SA1019 Only WrapConn lets a test delay a request.
-
 import (
 	"bufio"
 	"bytes"
@@ -74,7 +72,7 @@ func (b *moveBed) openDelayed() (ctx context.Context, c *client.Client, deliver 
 	ctx, giveUp := context.WithCancel(b.t.Context())
 	d := &delayer{giveUp: giveUp}
 	wrap := func(conn net.Conn) net.Conn { return &delayedConn{Conn: conn, delayer: d} }
-	c = b.cluster.Open(client.Config{WrapConn: wrap, CloseTimeout: time.Millisecond})
+	c = b.cluster.Open(wrapConns(client.Config{CloseTimeout: time.Millisecond}, wrap))
 	return ctx, c, func() {
 		held := d.conn.Load()
 		if held == nil {

@@ -106,7 +106,7 @@ func (q *request) statUnmoved(ctx context.Context, v unmovedVersion, id string) 
 	seen, err := q.gateway.client.Stat(forDelegate(ctx, d), v.Bucket, v.Name, client.WithVersionID(id))
 	switch {
 	case errors.Is(err, client.ErrNotFound) || err == nil && !seen.Version.IsZero():
-		return client.Object{}, protocol.Errorf(protocol.Unavailable, "a metaserver cannot authorize reads from MinIO's folders; upgrade it")
+		return client.Object{}, protocol.Errorf(protocol.Unavailable, "the metaserver has not authorized this read from MinIO's folders; try again")
 	case err != nil || v.err != nil:
 		return client.Object{}, cmp.Or(err, v.err)
 	case q.visit != nil && errors.Is(v.stored.Err, miniofolder.ErrSSEC):

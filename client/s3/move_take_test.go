@@ -1,7 +1,5 @@
 package s3_test
 
-//lint:file-ignore SA1019 Only WrapConn lets a test cut a client off.
-
 import (
 	"context"
 	"encoding/xml"
@@ -104,7 +102,7 @@ func (b *moveBed) restart() {
 	var c *client.Client
 	die := sync.OnceFunc(func() { go c.Close() })
 	wrap := func(conn net.Conn) net.Conn { return mortalConn{conn, left, die} }
-	c = b.cluster.Open(client.Config{WrapConn: wrap, CloseTimeout: time.Millisecond})
+	c = b.cluster.Open(wrapConns(client.Config{CloseTimeout: time.Millisecond}, wrap))
 	move, err := moving.Open(b.t.Context(), moving.Config{Client: c, Store: b.store, Passed: b.passed})
 	b.succeed(err)
 	b.c, b.move, b.responsesLeft = c, move, left

@@ -1,5 +1,3 @@
-//lint:file-ignore SA1019 Only WrapConn lets a test see the requests of a client.
-
 package s3_test
 
 import (
@@ -59,7 +57,7 @@ func isStaleStatus(request []byte) bool {
 // together. Each later call costs one or two (docs/internals/waits.md).
 func TestCallsOfWrites(t *testing.T) {
 	w, log := newWorld(t), &callLog{}
-	w.c = w.cluster.Open(client.Config{WrapConn: func(c net.Conn) net.Conn { return loggedConn{c, log} }})
+	w.c = w.cluster.Open(wrapConns(client.Config{}, func(c net.Conn) net.Conn { return loggedConn{c, log} }))
 	w.server = w.serve(s3.Config{})
 	w.must(200, "PUT", "/calls", "")
 	w.must(200, "PUT", "/calls/first", text(100<<10))

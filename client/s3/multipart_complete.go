@@ -15,8 +15,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/statebucket"
 	"github.com/ashlar/ashlar/protocol"
@@ -124,20 +122,11 @@ func (q *request) joinParts(upload client.Object, id string, wanted []wantedPart
 	if err != nil {
 		return o, err
 	}
-	var stored []client.Object
-	var at attributes
-	var reads errgroup.Group
-	reads.Go(func() (err error) {
-		stored, _, err = q.gateway.listParts(q.ctx(), id, 0, maxParts)
-		return err
-	})
-	reads.Go(func() (err error) {
-		at, err = q.readUploadAttributes(upload)
-		return err
-	})
-	if err := reads.Wait(); err != nil {
+	stored, _, err := q.gateway.listParts(q.ctx(), id, 0, maxParts)
+	if err != nil {
 		return o, err
 	}
+	at := q.readUploadAttributes(upload)
 	for i, p := range stored {
 		stored[i] = q.reveal(p)
 	}

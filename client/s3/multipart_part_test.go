@@ -1,7 +1,5 @@
 package s3_test
 
-//lint:file-ignore SA1019 Only WrapConn lets a test act between two calls of the gateway.
-
 import (
 	"crypto/md5"
 	"encoding/base64"
@@ -111,7 +109,7 @@ func TestPartOfBusySource(t *testing.T) {
 	id := w.beginUpload("/busy/name", "X-Amz-Checksum-Algorithm", "CRC32")
 	replace := func() { _, _ = w.c.Put(t.Context(), "busy", "source", strings.NewReader("0123456789")) }
 	busy := *w
-	busy.c = w.cluster.Open(client.Config{WrapConn: func(c net.Conn) net.Conn { return hookedConn{c, replace} }})
+	busy.c = w.cluster.Open(wrapConns(client.Config{}, func(c net.Conn) net.Conn { return hookedConn{c, replace} }))
 	busy.server = busy.serve(s3.Config{})
 	for bytes, want := range map[string]string{"": "0123456789", "bytes=2-4": "234"} {
 		got := busy.must(200, "PUT", "/busy/name?partNumber=1&uploadId="+id, "", "X-Amz-Copy-Source", "busy/source", "X-Amz-Copy-Source-Range", bytes)
@@ -131,9 +129,9 @@ func TestLatePartUnderQuota(t *testing.T) {
 	var beforeWrite atomic.Value
 	beforeWrite.Store(func() {})
 	hooked := *w
-	hooked.c = w.cluster.Open(client.Config{WrapConn: func(c net.Conn) net.Conn {
+	hooked.c = w.cluster.Open(wrapConns(client.Config{}, func(c net.Conn) net.Conn {
 		return hookedConn{c, func() { beforeWrite.Load().(func())() }}
-	}})
+	}))
 	hooked.server = hooked.serve(s3.Config{})
 	for body, header := range map[string][]string{"x": nil, "": {"X-Amz-Copy-Source", "quota-late/source"}} {
 		var got reply

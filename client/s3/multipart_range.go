@@ -11,7 +11,7 @@ import (
 )
 
 // keyParts has the sizes of the parts that an object was made of, such as 8388608*7,1234. It is left out
-// if the parts have too many different sizes. Older gateways know only this key, and not keyPartTable.
+// if the parts have too many different sizes. Old objects have only this key, and not keyPartTable.
 const (
 	keyParts     = own + "parts"
 	maxPartsText = 100

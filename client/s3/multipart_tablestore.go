@@ -91,8 +91,8 @@ func storePartTable(ctx context.Context, c *client.Client, bucket, name string, 
 	return err
 }
 
-// readPartTable returns an object's encoded part table, or nil if there is none. Below feature level 4, a separately
-// stored table does not follow an object that is copied or moved without a gateway.
+// readPartTable returns an object's encoded part table, or nil if there is none. A stored object can refer to a
+// separate table that it does not have.
 func (g *Gateway) readPartTable(ctx context.Context, o client.Object) ([]byte, error) {
 	id, stored := strings.CutPrefix(o.UserMetadata[keyPartTable], storedTable)
 	if !stored {
@@ -110,8 +110,8 @@ func (g *Gateway) readPartTable(ctx context.Context, o client.Object) ([]byte, e
 	return io.ReadAll(io.LimitReader(r, maxPartTable))
 }
 
-// copyPartTable gives a finished copy its source's separately stored part table. From feature level 4 on, the
-// metaservers have already done so for copies that share blocks. The copy is valid even without the table.
+// copyPartTable gives a finished copy its source's separately stored part table. The metaservers
+// have already done so for copies that share blocks. The copy is valid even without the table.
 func (q *request) copyPartTable(from, to client.Object) {
 	id, stored := strings.CutPrefix(to.UserMetadata[keyPartTable], storedTable)
 	if !stored || from.Bucket == to.Bucket && from.Name == to.Name {
@@ -179,7 +179,7 @@ func (g *Gateway) versionsNeedPartTable(ctx context.Context, bucket, name, table
 	if o.UserMetadata[keyPartTable] == table || err != nil && !errors.Is(err, client.ErrNotFound) {
 		return true, err
 	}
-	if b, err := g.describeBucket(ctx, bucket); err != nil || !hasVersioning(b) {
+	if b, err := g.client.Bucket(ctx, bucket); err != nil || !hasVersioning(b) {
 		return false, err
 	}
 	for e, err := range g.client.ListVersions(ctx, bucket, client.WithPrefix(name)) {

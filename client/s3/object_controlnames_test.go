@@ -10,7 +10,7 @@ import (
 
 // TestNamesWithControlCharacters: such a name works wherever another one does.
 func TestNamesWithControlCharacters(t *testing.T) {
-	w := newWorld(t).upgraded() // Its settings have the names in their metadata.
+	w := newWorld(t)
 	w.must(200, "PUT", "/lists", "")
 	names := []string{"Icon", "Icon\r", "a\x01", "a\tb\n", "ab", strings.Repeat("n", 1020) + "\x1b", "\x7f"}
 	for _, name := range names {
@@ -21,7 +21,6 @@ func TestNamesWithControlCharacters(t *testing.T) {
 		w.must(200, "PUT", path, "", "X-Amz-Copy-Source", escapePath(path), "X-Amz-Metadata-Directive", "REPLACE")
 		w.must(200, "PUT", path+"?tagging", laterTags)
 	}
-	w.cleanUp()
 	for _, name := range names {
 		if got := w.must(200, "GET", "/lists/"+name, ""); got.body != name {
 			t.Errorf("%.20q has %.20q", name, got.body)
@@ -63,8 +62,6 @@ func TestNamesWithControlCharacters(t *testing.T) {
 			t.Errorf("%q: %q", name, got.body)
 		}
 	}
-	w.cleanUp()
-	w.mustHaveSettings("lists", len(names)-2)
 
 	// So much metadata leaves no room for the table of the parts.
 	id := w.beginUpload("/lists/table\r", "X-Amz-Checksum-Algorithm", "SHA256", "X-Amz-Meta-Long", strings.Repeat("x", 2000))

@@ -122,9 +122,7 @@ func (q *request) headObject() error {
 	if err != nil {
 		return err
 	}
-	if err := q.writeTagCount(o); err != nil {
-		return err
-	}
+	q.writeTagCount(o)
 	q.response.WriteHeader(status)
 	return nil
 }
@@ -162,9 +160,7 @@ func (q *request) sendObject(ranged *byteRange) error {
 		return q.explainMissing(err)
 	}
 	defer r.Close()
-	if err := q.writeTagCount(r.Object()); err != nil {
-		return err
-	}
+	q.writeTagCount(r.Object())
 	q.response.setStatus(status)
 	if length == 0 {
 		q.response.WriteHeader(status)
@@ -177,12 +173,10 @@ func (q *request) sendObject(ranged *byteRange) error {
 // beginDownload prepares the response with o, and returns which bytes must follow. If none do, the response is complete.
 func (q *request) beginDownload(o client.Object, ranged *byteRange) (offset, length int64, err error) {
 	status, length, err := q.describeRead(o, ranged)
-	if err == nil {
-		err = q.writeTagCount(o)
-	}
 	if err != nil {
 		return 0, 0, err
 	}
+	q.writeTagCount(o)
 	q.response.setStatus(status)
 	o.Size = sizeOf(o)
 	switch exact := q.effectiveRange(o, ranged); {

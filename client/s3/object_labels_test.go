@@ -1,7 +1,6 @@
 package s3_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 const laterTags = "<Tagging><TagSet><Tag><Key>k</Key><Value>later</Value></Tag></TagSet></Tagging>"
@@ -22,18 +22,6 @@ func (w *world) mustHaveLabels(path, value string, public bool) {
 	counted := w.must(200, "HEAD", path, "").header.Get("X-Amz-Tagging-Count") == "1"
 	if got != value || counted != (value != "") || (status == 200) != public {
 		w.t.Errorf("%s: tag %q, counted %v, status %d without a key; want %q, public %v", path, got, counted, status, value, public)
-	}
-}
-
-func (w *world) mustHaveSettings(bucket string, want int) {
-	w.t.Helper()
-	got := 0
-	for e, err := range w.c.List(w.t.Context(), s3.StateBucket, client.WithPrefix("setting/"+bucket+"/object/")) {
-		w.check(e.Object, err)
-		got++
-	}
-	if got != want {
-		w.t.Errorf("the objects of %s have %d settings, not %d", bucket, got, want)
 	}
 }
 
@@ -52,49 +40,6 @@ func testLabelsInOneChange(t *testing.T, w *world) {
 		longest += fmt.Sprintf("%d%s=%s&", i, strings.Repeat("%3C", 127), strings.Repeat("%3C", 256))
 	}
 	w.must(200, "PUT", "/labels/longest", "x", "X-Amz-Tagging", longest, "X-Amz-Acl", "public-read-write")
-	w.mustHaveSettings("labels", 0)
-}
-
-// testLabelsAndSDK: a renewed object keeps its current tags and access control list. No other object inherits them.
-func testLabelsAndSDK(t *testing.T, w *world) {
-	w = w.openBucket("renewed")
-	ctx, content := t.Context(), text(5000)
-	for _, name := range []string{"first", "closed"} {
-		w.must(200, "PUT", "/renewed/"+name, content, publicAndTagged...)
-	}
-	w.must(200, "PUT", "/renewed/closed?acl", "", "X-Amz-Acl", "private")
-	w.must(204, "DELETE", "/renewed/closed?tagging", "")
-	w.check(w.c.Put(ctx, "renewed", "later", strings.NewReader(content)))
-	w.must(200, "PUT", "/renewed/later?acl", "", "X-Amz-Acl", "public-read")
-	w.must(200, "PUT", "/renewed/later?tagging", laterTags)
-	for _, copies := range []int{1, 0} {
-		if _, err := w.c.SetBucket(ctx, "renewed", client.BucketChange{Redundancy: &copies, TrashKeep: new(time.Hour)}); err != nil {
-			t.Fatal(err)
-		}
-		for _, name := range []string{"first", "closed", "later"} {
-			if w.check(w.c.Stat(ctx, "renewed", name)).Version == w.check(w.c.Renew(ctx, "renewed", name)).Version {
-				t.Fatalf("%s was not renewed", name)
-			}
-		}
-		w.cleanUp()
-		w.mustHaveLabels("/renewed/first", "first", true)
-		w.mustHaveLabels("/renewed/closed", "", false)
-		w.mustHaveLabels("/renewed/later", "later", true)
-	}
-
-	w.must(200, "PUT", "/renewed/s3-copy", "", "X-Amz-Copy-Source", "renewed/first")
-	w.mustHaveLabels("/renewed/s3-copy", "first", false)
-	w.check(w.c.Copy(ctx, client.Source{Bucket: "renewed", Name: "first"}, "renewed", "later"))
-	w.check(w.c.Put(ctx, "renewed", "first", strings.NewReader("secret"), client.WithUserMetadata(w.check(w.c.Stat(ctx, "renewed", "first")).UserMetadata)))
-	w.check(w.c.Move(ctx, client.Source{Bucket: "renewed", Name: "closed"}, "renewed", "moved"))
-	w.cleanUp()
-	w.mustHaveSettings("renewed", 0)
-	if _, err := w.c.Undelete(ctx, "renewed", "closed"); err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range []string{"first", "later", "moved", "closed"} {
-		w.mustHaveLabels("/renewed/"+name, "", false)
-	}
 }
 
 // testAttributesAndSDK: in a created bucket, what S3 clients have set goes along with moves, copies and the trash.
@@ -122,7 +67,6 @@ func testAttributesAndSDK(t *testing.T, w *world) {
 	w.mustHaveLabels("/along-too/copy", "first", false)
 	w.mustHaveLabels("/along/s3-copy", "first", false)
 	w.mustHaveLabels("/along/untagged", "", false)
-	w.mustHaveSettings("along", 0)
 
 	w.check(w.c.Put(ctx, "along-implicit", "first", strings.NewReader("x")))
 	w.must(200, "PUT", "/along-implicit/tagged", "x", "X-Amz-Tagging", "stage=draft")
@@ -131,56 +75,30 @@ func testAttributesAndSDK(t *testing.T, w *world) {
 	}
 }
 
-func (w *world) cleanUp() {
-	w.t.Helper()
-	if _, err := w.server.Config.Handler.(*s3.Gateway).EndAbandonedUploads(w.t.Context()); err != nil {
-		w.t.Fatal(err)
+// testOldLabels: what gateways have stored as labels holds in an implicit bucket, and in a multipart upload.
+func testOldLabels(t *testing.T, w *world) {
+	open := *w
+	open.server = w.serve(s3.Config{AllowPublic: true})
+	w = &open
+	w.putLabeled("old-labels", "name")
+	w.check(w.c.Put(t.Context(), "old-labels", "private", strings.NewReader("x")))
+	w.has(w.must(200, "GET", "/old-labels/name?acl", ""), "AllUsers")
+	w.has(w.must(200, "GET", "/old-labels/name?tagging", ""), "first")
+	w.has(w.must(200, "GET", "/old-labels?list-type=2&metadata=true", ""), "k=first")
+	w.must(200, "PUT", "/old-labels-copy", "")
+	w.must(200, "PUT", "/old-labels-copy/name", "", "X-Amz-Copy-Source", "old-labels/name")
+	w.mustHaveLabels("/old-labels-copy/name", "first", false)
+	w.responses(w.anonymous("GET", "/old-labels/private", ""), 403, "AccessDenied")
+	if state := w.stateOf("old-labels"); state != client.BucketImplicit {
+		t.Errorf("reads of the owner and refused ones have made the bucket %s", state)
 	}
-}
+	w.mustHaveLabels("/old-labels/name", "first", true)
 
-// testUnnamedSettings: settings without the name of their object are valid until that object is gone.
-func testUnnamedSettings(t *testing.T, w *world) {
-	w = w.openBucket("unnamed")
-	ctx := t.Context()
-	store := func(bucket, name string, version client.Version) {
-		row, err := json.Marshal(map[string]any{"Version": version, "Value": json.RawMessage(`{"TagSet":{"Tag":[{"Key":"k","Value":"old"}]}}`)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.check(w.c.Put(ctx, s3.StateBucket, "setting/"+bucket+"/object/"+hashHex(name)+"/tags", strings.NewReader(string(row))))
+	id := w.beginUpload("/old-labels/parts")
+	for record, err := range w.c.List(t.Context(), s3.StateBucket, client.WithPrefix("upload/old-labels/")) {
+		w.check(record.Object, err)
+		w.commitLabeled(&pb.CommitRequest{Bucket: s3.StateBucket, Name: record.Name})
 	}
-	for _, name := range []string{"kept", "replaced", "deleted"} {
-		store("unnamed", name, w.check(w.c.Put(ctx, "unnamed", name, strings.NewReader("x"))).Version)
-	}
-	id := w.beginUpload("/unnamed/parts")
-	store(s3.StateBucket, "upload/unnamed/parts  "+id, client.Version{})
-	w.check(w.c.Put(ctx, "unnamed", "replaced", strings.NewReader("y")))
-	if err := w.c.Delete(ctx, "unnamed", "deleted"); err != nil {
-		t.Fatal(err)
-	}
-	w.cleanUp()
-	w.must(200, "POST", "/unnamed/parts?uploadId="+id, completion(w.putPart("/unnamed/parts", id, 1, "x")))
-	w.cleanUp()
-	w.mustHaveLabels("/unnamed/kept", "old", false)
-	w.mustHaveLabels("/unnamed/parts", "old", false)
-	w.mustHaveSettings("unnamed", 1)
-	w.mustHaveSettings(s3.StateBucket, 0)
-}
-
-// testLongSweep: the sweep continues after a bucket that fails, and takes more settings than it checks at once.
-func testLongSweep(t *testing.T, w *world) {
-	ctx := t.Context()
-	store := func(bucket, name string) client.Object {
-		return w.check(w.c.Put(ctx, s3.StateBucket, "setting/"+bucket+"/object/"+hashHex(name)+"/tags", strings.NewReader("{}"), client.WithUserMetadata(map[string]string{"s3:name": name})))
-	}
-	bad := store("NO BUCKET", "name")
-	w.check(w.c.Put(ctx, "swept", "7", strings.NewReader("x")))
-	for i := range 40 {
-		store("swept", fmt.Sprint(i))
-	}
-	if _, err := w.server.Config.Handler.(*s3.Gateway).EndAbandonedUploads(ctx); err == nil {
-		t.Error("the bad setting was not reported")
-	}
-	w.check(bad, w.c.Delete(ctx, bad.Bucket, bad.Name))
-	w.mustHaveSettings("swept", 1)
+	w.must(200, "POST", "/old-labels/parts?uploadId="+id, completion(w.putPart("/old-labels/parts", id, 1, "x")))
+	w.mustHaveLabels("/old-labels/parts", "first", true)
 }

@@ -198,9 +198,7 @@ func TestPrograms(t *testing.T) {
 		})
 	}
 	for e, err := range w.c.List(t.Context(), "ashlar.s3") {
-		if err != nil || !strings.HasPrefix(e.Name, "bucket/") {
-			t.Errorf("%s is left, %v", e.Name, err)
-		}
+		t.Errorf("%s is left, %v", e.Name, err)
 	}
 }
 

@@ -107,7 +107,7 @@ func (q *request) keepsNewName(r access.Request) (bool, error) {
 	if first == "" || q.slashes.rule == slashes.Dropped {
 		return false, nil
 	}
-	return isFound(q.decideInstead(r)) // A key for release 0.7 may have only the short name.
+	return isFound(q.decideInstead(r)) // A key may have only the short name.
 }
 
 // listingOf returns a listing of the request's bucket. For a listing of versions, it also has deleted names.

@@ -103,8 +103,7 @@ func (q *request) describeListedVersion(lines *xmlBuffer, e client.VersionEntry,
 // listVersionPage is listPage for versions.
 func (q *request) listVersionPage(l listQuery, after, afterID string) (page []client.VersionEntry, more bool, err error) {
 	if !hasVersioning(q.row) {
-		// Without versioning, each object has only the null version. Programs that empty a bucket list its versions, so
-		// this must also work below feature level 3.
+		// Without versioning, each object has only the null version.
 		objects, more, err := q.listPage(l, after)
 		page = make([]client.VersionEntry, 0, len(objects))
 		for _, e := range objects {

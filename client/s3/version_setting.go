@@ -78,7 +78,7 @@ func checkVersionID(b client.Bucket, id string) error {
 }
 
 // idIn returns the version id for a request to the metaservers. Without versioning, the null version is the current
-// object. Asking for that needs no right to use versions, and works at every feature level.
+// object. Asking for that needs no right to use versions.
 func idIn(b client.Bucket, id string) string {
 	if id == protocol.NullVersionID && !hasVersioning(b) {
 		return ""

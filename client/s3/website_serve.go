@@ -42,7 +42,7 @@ var headersOfVisit = []string{
 var revalidate = []string{"no-cache"}
 
 // ServeWebsite responds to one request for the website of a bucket, which Config.Websites finds by the host name. It serves
-// only what is public, and so needs Config.AllowPublic, feature level 4, and the grant gateway or an operator's rights. Give
+// only what is public, and so needs Config.AllowPublic, and the grant gateway or an operator's rights. Give
 // it a port of its own.
 func (g *Gateway) ServeWebsite(w http.ResponseWriter, r *http.Request) { g.serve(w, r, &visit{}, nil) }
 
@@ -82,7 +82,7 @@ func (q *request) delegateToVisitor() error {
 		return err
 	}
 	if q.delegate == nil {
-		return protocol.Errorf(protocol.Unavailable, "websites need feature level 4, and a gateway with the grant gateway")
+		return protocol.Errorf(protocol.Unavailable, "websites need a gateway with the grant gateway")
 	}
 	return q.delegate.change(func(to *access.Delegation) { to.IsVisitor = true })
 }

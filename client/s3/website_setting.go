@@ -23,7 +23,7 @@ var bucketWebsite = bucketSetting[website.Config]{
 	encode: website.Config.Encode, decode: website.Decode,
 }
 
-// deleteWebsite also works below feature level 4, where the metaservers do not know the setting.
+// deleteWebsite changes nothing, and needs no further right, if the bucket has no website.
 func (q *request) deleteWebsite() error {
 	b, err := q.gateway.findBucket(q.ctx(), q.bucket, bucketWebsite.kind)
 	if err != nil {

@@ -106,13 +106,14 @@ func (c *cluster) testInheritedAttributes(t *testing.T) {
 	app := c.setUp(t, "tags", Case{Keys: []Key{own}, Objects: stored, Policy: policy(
 		deny(everybody, "s3:GetObjectTagging", "BUCKET/tagged"), deny(everybody, "s3:PutObjectTagging", "BUCKET/bare/*"),
 	)})["own"]
+	labels := &pb.Labels{Data: []byte(`{"Tags": {"TagSet": {"Tag": [{"Key": "a", "Value": "b"}]}}}`)}
 	hidden, shown := client.Source{Bucket: "tags", Name: "tagged"}, client.Source{Bucket: "by-block", Name: "tagged"}
 	for what, err := range map[string]error{
 		"hidden tags by a move":   errorOf(app.Move(ctx, hidden, "tags", "moved")),
 		"hidden tags by a prefix": errorOf(app.CopyPrefix(ctx, "tags", "tag", "elsewhere", "")),
 		"new tags by a copy":      errorOf(app.Copy(ctx, shown, "tags", "bare/a")),
 		"new tags by a prefix":    errorOf(app.CopyPrefix(ctx, "by-block", "tag", "tags", "bare/")),
-		"new tags by labels":      errorOf(app.Put(ctx, "tags", "bare/a", strings.NewReader(Content), client.WithLabels(`{"Tags": {"TagSet": {"Tag": [{"Key": "a", "Value": "b"}]}}}`))),
+		"new tags by labels":      app.Ask(ctx, protocol.PathCommit, &pb.CommitRequest{Bucket: "tags", Name: "bare/a", Labels: labels}, &pb.CommitAnswer{}),
 	} {
 		wantKind(t, what, err, protocol.Unauthorized)
 	}
@@ -167,7 +168,7 @@ func (c *cluster) testTrashOfDeletedBucket(t *testing.T) {
 	must(t, errorOf(c.operator.Undelete(ctx, "tenant-bin", "secret", client.Former())))
 }
 
-// testGatewayBucket: the key of a released gateway goes on using ashlar.s3, but cannot get around a policy there.
+// testGatewayBucket: the key of a gateway without the grant gateway uses ashlar.s3, but cannot get around a policy there.
 func (c *cluster) testGatewayBucket(t *testing.T) {
 	ctx := t.Context()
 	clients := c.setUp(t, "closed", Case{
@@ -216,17 +217,20 @@ func (c *cluster) testGatewayBucket(t *testing.T) {
 			t.Errorf("a key lists the record of a setup with %v: %v", o.UserMetadata, err)
 		}
 	}
+	must(t, errorOf(c.operator.Put(ctx, protocol.GatewayBucket, "bucket/old", strings.NewReader(""))))
 	const refused = protocol.Unauthorized
 	for _, one := range []struct {
 		who, verb, name string
 		want            protocol.Kind
 	}{
-		{"own", "put", "bucket/old", 0},
+		{"own", "put", "bucket/unmarked", refused},
 		{"guest", "put", "bucket/older", refused},
 		{"wide", "put", "bucket/older", refused},
 		{"gateway", "put", "bucket/unmarked", refused},
 		{"gateway", "undelete", "bucket/unmarked", refused},
 		{"gateway", "put", "setting/old/bucket/acl", 0},
+		{"own", "put", "setting/old/bucket/acl", 0},
+		{"guest", "put", "setting/old/bucket/acl", refused},
 		{"gateway", "put", "draft/unmarked", 0},
 		{"gateway", "cp -r to", "bucket/", refused},
 		{"gateway", "cp -r to", "setting/unmarked/", refused},

@@ -107,14 +107,15 @@ func (c *cluster) testBypass(t *testing.T) {
 	must(t, clients["bypass"].Delete(ctx, "bypass", "a", purge...))
 }
 
-// testAdoption: a key that may write ashlar.s3 can plant old settings there, but none that the release did not have.
+// testAdoption: only an operator can plant an old setting, and no adoption stores one that release 0.2 did not have.
 func (c *cluster) testAdoption(t *testing.T) {
 	ctx := t.Context()
 	app := c.setUp(t, "adopter", Case{Keys: []Key{own}})["own"]
 	const planted = "setting/planted/bucket/policy"
 	text := policy(allow(everybody, "s3:*", "planted/*"))
 	must(t, errorOf(app.Put(ctx, "planted", "a", strings.NewReader(Content))))
-	setting, err := app.Put(ctx, protocol.GatewayBucket, planted, strings.NewReader(text))
+	wantKind(t, "an old setting of an implicit bucket", errorOf(app.Put(ctx, protocol.GatewayBucket, planted, strings.NewReader(text))), protocol.Unauthorized)
+	setting, err := c.operator.Put(ctx, protocol.GatewayBucket, planted, strings.NewReader(text))
 	must(t, err)
 	_, _, err = app.Adopt(ctx, &pb.BucketAdoptRequest{Bucket: "planted", Step: pb.BucketAdoptRequest_FREEZE})
 	must(t, err)

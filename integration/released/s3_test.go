@@ -1,7 +1,6 @@
 package released_test
 
 import (
-	"context"
 	"crypto/md5"
 	"encoding/xml"
 	"fmt"
@@ -15,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/client/s3/s3test"
+	"github.com/ashlar/ashlar/integration/wait"
 )
 
 // s3Key is the key with which the script `make` ran the gateway.
@@ -134,19 +134,18 @@ func checkS3(t *testing.T, c *client.Client) {
 	}
 }
 
-// adoptAll adopts the buckets, but does not wait for old gateways.
-func adoptAll(t *testing.T, c *client.Client) {
+// awaitAdoption waits until the leader has adopted all buckets, which it does without a gateway.
+func awaitAdoption(t *testing.T, c *client.Client) {
 	t.Helper()
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	err := s3.Adoption{Client: c, Progress: func(p s3.AdoptionProgress) {
-		if p.Wait > 0 {
-			cancel()
+	wait.Until(t, "the adoption", func() bool {
+		createsRows, err := c.CreatesRows(t.Context(), "docs")
+		for _, prefix := range []string{"bucket/", "setting/"} {
+			for range c.List(t.Context(), gatewayRecords, client.WithPrefix(prefix)) {
+				return false
+			}
 		}
-	}}.RunAll(ctx)
-	if b, again := c.Bucket(t.Context(), "site"); again != nil || b.State != client.BucketCreated {
-		t.Fatalf("site is %s: %v, %v", b.State, err, again)
-	}
+		return err == nil && createsRows
+	})
 }
 
 // finishUpload completes the multipart upload that s3.py left after its first part.

@@ -2,6 +2,7 @@ package state
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -9,14 +10,14 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// Gateways of feature level 2 keep a bucket as objects of protocol.GatewayBucket:
+// Gateways of release 0.2 kept a bucket as objects of protocol.GatewayBucket:
 //
 //	bucket/BUCKET                                   the marker: the bucket exists
 //	setting/BUCKET/bucket/KIND                      a setting of the bucket
 //	setting/BUCKET/object/SHA-256 OF THE NAME/KIND  tags or an ACL, which override the object's labels
 //
-// This file has all of the state's code for this legacy format. The feature level does not cover gateways, so such a
-// gateway may run during a settings migration (bucket_adopt.go), and long after it.
+// This file has all of the state's code for this legacy format. The feature level does not cover gateways, so one that
+// writes this format may run during an adoption (bucket_adopt.go), and long after it.
 const (
 	markerPrefix     = "bucket/"
 	oldSettingPrefix = "setting/"
@@ -26,6 +27,10 @@ const (
 	// maxOldBucketSettings is the number of kinds of bucket settings in the legacy format.
 	maxOldBucketSettings = 5
 )
+
+// SetAsidePrefix replaces "setting/" in the name of a setting that an adoption could not copy. The object stays until an
+// operator deletes it.
+const SetAsidePrefix = "not-adopted/"
 
 func keyMarker(bucket string) []byte { return keyObject(protocol.GatewayBucket, markerPrefix+bucket) }
 
@@ -48,6 +53,95 @@ func subjectOfOld(bucket, name string) string {
 		return subject
 	}
 	return ""
+}
+
+// OldBucket is a bucket that the leader has to adopt, or whose legacy objects it has to delete.
+type OldBucket struct {
+	Name  string
+	State pb.BucketState
+	// HasOldObjects means that the bucket has a marker or legacy settings.
+	HasOldObjects bool
+}
+
+// AwaitsAdoption reports whether the bucket exists, and is not adopted yet.
+func (b OldBucket) AwaitsAdoption() bool {
+	return b.State != pb.BucketState_BUCKET_STATE_CREATED && b.State != pb.BucketState_BUCKET_STATE_ABSENT
+}
+
+// OldBuckets returns the buckets that have legacy objects, by name. Until the cluster has CreatesRows, it adds the implicit
+// buckets, whose objects may have ACLs in their labels. If there are none, it reads no bucket's row.
+func OldBuckets(r Reader) (old []OldBucket, err error) {
+	cluster, err := ClusterRow(r)
+	if err != nil {
+		return nil, err
+	}
+	subjects, err := listOldSubjects(r)
+	if err != nil {
+		return nil, err
+	}
+	names := slices.Clone(subjects)
+	for after, more := "", !cluster.CreatesRows; more; more = after != "" {
+		var page []string
+		if page, after, err = listBucketNames(r, "", after, 0, false); err != nil {
+			return nil, err
+		}
+		names = append(names, page...)
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		if validateCreatable(name) != nil {
+			continue
+		}
+		b := OldBucket{Name: name}
+		_, b.HasOldObjects = slices.BinarySearch(subjects, name)
+		if b.State, err = FindBucketState(r, cluster, name); err != nil {
+			return nil, err
+		}
+		if b.HasOldObjects || b.AwaitsAdoption() {
+			old = append(old, b)
+		}
+	}
+	return old, nil
+}
+
+// listOldSubjects returns the sorted names of the buckets that have a marker or legacy settings, some of them twice.
+func listOldSubjects(r Reader) (names []string, err error) {
+	for _, prefix := range []string{markerPrefix, oldSettingPrefix} {
+		q := &pb.ListRequest{Bucket: protocol.GatewayBucket, Prefix: prefix, Delimiter: "/"}
+		for more := true; more; more = q.After != "" {
+			page, err := ListObjects(r, q)
+			if err != nil {
+				return nil, err
+			}
+			found := page.Prefixes
+			if prefix == markerPrefix {
+				found = nil
+				for _, o := range page.Objects {
+					found = append(found, o.Name)
+				}
+			}
+			for _, name := range found {
+				names = append(names, SubjectOfOld(name))
+			}
+			q.After = page.Next
+		}
+	}
+	slices.Sort(names)
+	return names, nil
+}
+
+// SetAsideSettings returns the settings that adoptions could not copy, by bucket, with names such as "bucket/cors". It
+// reads at most one page of them.
+func SetAsideSettings(r Reader) (map[string][]string, error) {
+	page, err := ListObjects(r, &pb.ListRequest{Bucket: protocol.GatewayBucket, Prefix: SetAsidePrefix})
+	settings := map[string][]string{}
+	for _, o := range page.GetObjects() {
+		bucket, name, found := strings.Cut(strings.TrimPrefix(o.Name, SetAsidePrefix), "/")
+		if found && protocol.CheckBucket(bucket) == nil {
+			settings[bucket] = append(settings[bucket], name)
+		}
+	}
+	return settings, err
 }
 
 // refuseOldGateway returns the error for accessing the legacy marker or settings object of a bucket whose settings are
@@ -82,7 +176,7 @@ func (a *applier) guardOldWrite(bucket, name string) error {
 	switch row := a.bucketRow(subject); {
 	case row.Frozen:
 		return protocol.Errorf(protocol.Busy,
-			"the settings of bucket %s cannot change while it is adopted; try again, or finish that with `ashlar s3 adopt %s`", subject, subject)
+			"the settings of bucket %s cannot change while it is adopted; try again", subject)
 	case IsCreated(row):
 		return refuseOldGateway(subject)
 	}

@@ -295,6 +295,10 @@ func TestList(t *testing.T) {
 		{"maintenance", func(f *Facts) {
 			f.Nodes[0].Node.State, f.Nodes[0].Node.Reachable = pb.NodeState_NODE_STATE_MAINTENANCE, false
 		}, note, "in maintenance", "--end"},
+		{"adoption-unfinished", func(f *Facts) { f.Unadopted = []string{"docs", "site"} }, warning, "2 buckets: docs, site", "the leader's log"},
+		{"setting-not-adopted", func(f *Facts) {
+			f.SetAside = map[string][]string{"docs": {"bucket/cors"}}
+		}, warning, "bucket/cors", "ashlar rm -r ashlar.s3/not-adopted/docs/"},
 		{"folder-in-two-forms", func(f *Facts) { f.MixedNames = []slashes.Mixed{{Bucket: "docs", Folder: "/a b/"}} }, warning, "docs", "ashlar mv -r 'docs//a b/' 'docs/a b/'"},
 		{"names-in-two-forms", func(f *Facts) { f.MixedNames = []slashes.Mixed{{Bucket: "docs"}} }, note, "docs", "ashlar ls docs//"},
 		{"import-unfinished", func(f *Facts) { f.Importing = []string{"docs"} }, note, "1 bucket is not finished: docs", "ashlar import"},

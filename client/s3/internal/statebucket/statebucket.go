@@ -1,6 +1,6 @@
 // Package statebucket has helpers for the objects in the gateways' internal bucket: multipart upload records, part
-// tables and legacy bucket settings. Many of these name the user object that they belong to, and any gateway may delete
-// them at any time.
+// tables and legacy bucket settings. Many of these name the user object that they belong to, and another process may
+// delete them at any time.
 package statebucket
 
 import (

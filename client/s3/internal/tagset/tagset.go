@@ -1,5 +1,5 @@
 // Package tagset has S3's TagSet element. The names of its fields are those of S3's XML, and of the JSON that
-// package legacy stores.
+// package legacy reads.
 package tagset
 
 import "github.com/ashlar/ashlar/protocol/pb"

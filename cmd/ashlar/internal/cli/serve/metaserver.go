@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/ashlar/ashlar/client/s3/adoption"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
@@ -194,10 +195,11 @@ func (m *metaserverFlags) serve(ctx context.Context, a *app.App, p *role.Process
 	}
 	m.cfg.OtherMetrics = p.NewMetrics()
 	m.cfg.Beside = func(ctx context.Context, s *metaserver.Server) {
-		var backups sync.WaitGroup
-		defer backups.Wait()
+		var beside sync.WaitGroup
+		defer beside.Wait()
+		beside.Go(func() { adoption.Run(ctx, s, m.cfg.Logger) })
 		if m.cfg.BackupEvery > 0 {
-			backups.Go(func() { backup.Run(ctx, s, m.cfg.BackupEvery, m.cfg.Logger) })
+			beside.Go(func() { backup.Run(ctx, s, m.cfg.BackupEvery, m.cfg.Logger) })
 		}
 		p.WatchMetaserver(ctx, s)
 	}

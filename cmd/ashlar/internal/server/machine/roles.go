@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/client/s3/adoption"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/cmd/backup"
@@ -423,8 +425,13 @@ func (m *Machine) startMetaserver(ctx context.Context, d *disks.Disk, adjust fun
 	}
 	cfg.IsStopping = m.cfg.IsStopping
 	cfg.SharedDisk = func() *pb.SharedDisk { return m.describeSharedDisk(d) }
-	if every := cfg.BackupEvery; every > 0 {
-		cfg.Beside = func(ctx context.Context, s *metaserver.Server) { backup.Run(ctx, s, every, log) }
+	cfg.Beside = func(ctx context.Context, s *metaserver.Server) {
+		var beside sync.WaitGroup
+		defer beside.Wait()
+		if m.cfg.BackupEvery > 0 {
+			beside.Go(func() { backup.Run(ctx, s, m.cfg.BackupEvery, log) })
+		}
+		adoption.Run(ctx, s, log)
 	}
 	cfg.Replica.ReadOnly = m.runsReadOnly(d, roleMeta)
 	cfg.Replica.LendsReserve = m.cfg.LendsReserve

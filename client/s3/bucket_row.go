@@ -3,30 +3,24 @@ package s3
 import (
 	"cmp"
 	"context"
-	"iter"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// A bucket's settings are stored either in the metaservers' bucket record or in the old format of package legacy. This
-// file and object_attributes.go choose between the two; the rest of the gateway sees only SDK types.
-
-// StateBucket is the internal bucket in which gateways keep multipart uploads, and bucket settings that are still in
-// the legacy format. S3 clients cannot use it.
+// StateBucket is the internal bucket in which gateways keep multipart uploads and their other records. S3 clients cannot
+// use it.
 const StateBucket = protocol.GatewayBucket
 
 func isCreated(b client.Bucket) bool { return b.State == client.BucketCreated }
 
 func ownerOfBucket(b client.Bucket) string { return cmp.Or(b.Owner, protocol.DefaultOwner) }
 
-// describeBucket returns a bucket as it is now, with its settings of these kinds. It may be absent.
+// describeBucket returns a bucket as it is now, with its settings of these kinds. It may be absent. The error is
+// ErrNotAdopted if the leader has yet to adopt it.
 func (g *Gateway) describeBucket(ctx context.Context, name string, kinds ...pb.SettingKind) (client.Bucket, error) {
-	if err := g.awaitMigration(ctx, name); err != nil {
-		return client.Bucket{}, err
-	}
-	return g.client.Bucket(ctx, name, client.WithSettings(kinds...))
+	return g.buckets.read(ctx, name, kinds...)
 }
 
 // findBucket is like describeBucket, but fails with NoSuchBucket unless the bucket exists.
@@ -107,25 +101,24 @@ func withSettings(settings ...client.Setting) client.BucketChange {
 	return client.BucketChange{Settings: new(client.Settings(settings))}
 }
 
-// changeBucket changes the bucket of the request. If the legacy format cannot store the change, it migrates the bucket
-// first.
+// changeBucket changes the bucket of the request.
 func (q *request) changeBucket(change client.BucketChange) error {
-	return q.gateway.changeBucket(q.ctx(), q.row, change)
+	return q.gateway.changeBucket(q.ctx(), q.bucket, change)
 }
 
-func (g *Gateway) changeBucket(ctx context.Context, b client.Bucket, change client.BucketChange) error {
-	defer g.rows.Forget(b.Name)
-	_, err := g.client.SetBucket(ctx, b.Name, change)
+func (g *Gateway) changeBucket(ctx context.Context, name string, change client.BucketChange) error {
+	defer g.rows.Forget(name)
+	_, err := g.client.SetBucket(ctx, name, change)
 	return err
 }
 
 // keepBucket makes an implicitly created bucket persist after its last object is deleted.
-func (g *Gateway) keepBucket(ctx context.Context, b client.Bucket) (_ client.Bucket, err error) {
+func (g *Gateway) keepBucket(ctx context.Context, b client.Bucket) (client.Bucket, error) {
 	ctx = asGateway(ctx)
 	if b.State != client.BucketImplicit {
 		return b, nil
 	}
-	if err := Adopt(ctx, g.client, b.Name); err != nil {
+	if _, err := createImplicit(ctx, g.client, b.Name); err != nil {
 		return b, err
 	}
 	return g.findBucket(ctx, b.Name)
@@ -158,9 +151,4 @@ func (g *Gateway) deleteBucket(ctx context.Context, b client.Bucket) error {
 		return err
 	}
 	return g.endUploads(asGateway(ctx), b.Name, gone.Version)
-}
-
-// listBuckets iterates over the buckets that exist in any state, by name.
-func (g *Gateway) listBuckets(ctx context.Context, prefix, after string) iter.Seq2[client.Bucket, error] {
-	return g.client.ListBuckets(ctx, client.WithPrefix(prefix), client.StartAfter(after))
 }
