@@ -364,7 +364,7 @@ func testSettingsSetAside(t *testing.T, w *world) {
 	}
 
 	found := w.findings("setting-not-adopted")
-	for _, want := range []string{"bucket/cors", "bucket/ownership", hashHex("damaged"), hashHex("invalid"), "ashlar rm -r ashlar.s3/not-adopted/aside/"} {
+	for _, want := range []string{"bucket/cors", "bucket/ownership", hashHex("damaged"), hashHex("invalid"), "ashlar rm -r --force ashlar.s3/not-adopted/aside/"} {
 		if !strings.Contains(found, want) {
 			t.Errorf("the findings lack %s: %s", want, found)
 		}

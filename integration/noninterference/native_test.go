@@ -75,7 +75,7 @@ func nativeProbes(at *target, own string) (all []nativeProbe) {
 	add(protocol.PathClusterStatus, reads, &pb.ClusterStatusRequest{})
 	add(protocol.PathLayout, reads, &pb.LayoutRequest{})
 	add(protocol.PathPrepare, reads, &pb.PrepareRequest{Bucket: b, Hashes: make([]byte, protocol.HashSize)})
-	add(protocol.PathKeyTicket, reads, &pb.KeyTicketRequest{}, &pb.KeyTicketRequest{Id: "control"})
+	add(protocol.PathKeyTicket, reads, &pb.KeyTicketRequest{}, &pb.KeyTicketRequest{Id: "control", SupportsLoad: true})
 	add(protocol.PathQuery, reads, &pb.QueryRequest{Service: "sts", Query: "Action=GetSessionToken"}, &pb.QueryRequest{Service: "iam", Query: "Action=ListUsers"})
 	add(protocol.PathKeyExport, reads, &pb.KeyExportRequest{}, &pb.KeyExportRequest{Id: "control"})
 	add(protocol.PathRateLimits, reads, &pb.RateLimitsRequest{})
@@ -162,7 +162,7 @@ func (v *visit) walkNative(at *target, changes bool) {
 	if changes && v.ask(protocol.PathPrefixCancel, &pb.PrefixCancelRequest{Job: v.w.job}) == nil {
 		v.w.t.Errorf("%s may cancel the job of a hidden bucket", v.key)
 	}
-	// The key of an old gateway, which has the default owner, sees all uploads. The threat model says so.
+	// The key of a gateway without the grant gateway, which has the default owner, sees all uploads. The threat model says so.
 	if !changes && !(v.key.kind == plainKey && v.key.hasWildcard && v.key.owner == protocol.DefaultOwner) {
 		_ = v.ask(protocol.PathList, &pb.ListRequest{Bucket: protocol.GatewayBucket})
 	}

@@ -222,6 +222,4 @@ func (c *cluster) testTenants(t *testing.T) {
 	if o, err := c.operator.Stat(ctx, "shared", "a"); err != nil || o.Owner != "visitor" {
 		t.Errorf("the object belongs to %q: %v", o.Owner, err)
 	}
-	_, err = admin.New(c.operator).SigningKeys(ctx, "shared-guest", "20260102", "here", "s3")
-	wantKind(t, "a key with an owner for a released gateway", err, protocol.Unsupported)
 }

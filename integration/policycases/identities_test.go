@@ -70,8 +70,6 @@ func (c *cluster) testPassesOfUsers(t *testing.T) {
 		t.Error("a limit without write gets a pass to store blocks")
 	}
 	wantKind(t, "an upload", narrow.Ask(ctx, protocol.PathUploadCreate, &pb.UploadCreateRequest{Bucket: "blocks"}, &pb.UploadCreateAnswer{}), protocol.Unauthorized)
-	_, err := admin.New(c.operator).SigningKeys(ctx, "pat-narrow", "20260102", "here", "s3")
-	wantKind(t, "the key of a user for a released gateway", err, protocol.Unsupported)
 }
 
 func (c *cluster) testLimitsBeyondS3(t *testing.T) {

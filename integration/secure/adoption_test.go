@@ -207,10 +207,10 @@ func TestAdoptBucketsOfSecondRelease(t *testing.T) {
 	}
 
 	const folder = "ashlar.s3/not-adopted/two/"
-	if out, _ := ashlarOf(ctx, c, "doctor"); !strings.Contains(out, "ashlar rm -r "+folder) {
+	if out, _ := ashlarOf(ctx, c, "doctor"); !strings.Contains(out, "ashlar rm -r --force "+folder) {
 		t.Errorf("doctor does not report the CORS rules: %s", out)
 	}
-	for _, args := range [][]string{{"ls", "-r", folder}, {"get", folder + "bucket/cors", "-"}, {"rm", "-r", folder}} {
+	for _, args := range [][]string{{"ls", "-r", folder}, {"get", folder + "bucket/cors", "-"}, {"rm", "-r", "--force", folder}} {
 		if out, err := ashlarOf(ctx, c, args...); err != nil {
 			t.Fatalf("%v: %v: %.500s", args, err, out)
 		}

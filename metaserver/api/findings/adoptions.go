@@ -31,7 +31,7 @@ func (j *judge) judgeSetAside() {
 		next := steps{
 			advice.Show("list the old settings; `ashlar get` prints one, and `ashlar stat` names the object that it belongs to", "ls", "-r", folder),
 			advice.Read("set each again with an S3 client; CORS rules must have at most 192 KiB as JSON"),
-			advice.Read("then delete the old settings with `ashlar rm -r " + folder + "`"),
+			advice.Read("then delete the old settings with `ashlar rm -r --force " + folder + "`"),
 		}
 		j.add(advice.SettingNotAdopted, bucket, next,
 			"bucket %s was adopted without damaged or oversized settings, and allows nothing in their place: %s", bucket, nameSome(j.SetAside[bucket], maxNamed))

@@ -298,7 +298,7 @@ func TestList(t *testing.T) {
 		{"adoption-unfinished", func(f *Facts) { f.Unadopted = []string{"docs", "site"} }, warning, "2 buckets: docs, site", "the leader's log"},
 		{"setting-not-adopted", func(f *Facts) {
 			f.SetAside = map[string][]string{"docs": {"bucket/cors"}}
-		}, warning, "bucket/cors", "ashlar rm -r ashlar.s3/not-adopted/docs/"},
+		}, warning, "bucket/cors", "ashlar rm -r --force ashlar.s3/not-adopted/docs/"},
 		{"folder-in-two-forms", func(f *Facts) { f.MixedNames = []slashes.Mixed{{Bucket: "docs", Folder: "/a b/"}} }, warning, "docs", "ashlar mv -r 'docs//a b/' 'docs/a b/'"},
 		{"names-in-two-forms", func(f *Facts) { f.MixedNames = []slashes.Mixed{{Bucket: "docs"}} }, note, "docs", "ashlar ls docs//"},
 		{"import-unfinished", func(f *Facts) { f.Importing = []string{"docs"} }, note, "1 bucket is not finished: docs", "ashlar import"},
