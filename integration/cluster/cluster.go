@@ -25,6 +25,9 @@ import (
 	"github.com/ashlar/ashlar/integration/proxy"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
@@ -189,12 +192,7 @@ func (c *Cluster) checkReady(ctx context.Context) error {
 			return fmt.Errorf("%s is not running", m.Name)
 		}
 	}
-	sdk, err := c.Client(ctx)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = sdk.Close() }()
-	status, err := sdk.Status(ctx)
+	status, err := c.readStatus(ctx)
 	if err != nil {
 		return err
 	}
@@ -213,6 +211,27 @@ func (c *Cluster) checkReady(ctx context.Context) error {
 		return fmt.Errorf("%d of %d voters, %d of %d blockservers", voters, len(c.Meta), reachable, len(c.Block))
 	}
 	return nil
+}
+
+// readStatus returns the leader's status. Unlike the SDK, it also accepts an old release.
+func (c *Cluster) readStatus(ctx context.Context) (status *pb.ClusterStatus, err error) {
+	sdk, err := c.Client(ctx)
+	if err == nil {
+		defer func() { _ = sdk.Close() }()
+		return sdk.Status(ctx)
+	}
+	if protocol.KindOf(err) != protocol.Unsupported {
+		return nil, err
+	}
+	wire := rpc.NewClient(rpc.ClientConfig{Trust: c.trust, Servers: trust.Meta})
+	defer wire.Close()
+	status = &pb.ClusterStatus{}
+	for _, address := range c.Endpoints() {
+		if err = wire.Call(ctx, address, protocol.PathClusterStatus, &pb.ClusterStatusRequest{}, status); err == nil {
+			break
+		}
+	}
+	return status, err
 }
 
 // Leader returns the metaserver that leads, according to the cluster's status.

@@ -96,10 +96,15 @@ func (m *Member) Start(flags ...string) error {
 
 // Upgrade starts a stopped server with another binary, which later starts use too.
 func (m *Member) Upgrade(binary string) error {
-	m.mu.Lock()
-	m.binary = binary
-	m.mu.Unlock()
+	m.SetBinary(binary)
 	return m.Start()
+}
+
+// SetBinary installs another binary for the next starts.
+func (m *Member) SetBinary(binary string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.binary = binary
 }
 
 // Command prepares binary to run on the machine and the data folder of a stopped server.

@@ -12,6 +12,8 @@ import (
 
 // Old releases that write the data of tests. None of their servers runs beside today's.
 const (
+	// FirstRelease, 0.1, has no TLS, and its backups have format 1.
+	FirstRelease = "0c14d28"
 	// SecondRelease, 0.2, has no erasure coding, and keeps the S3 settings of buckets outside the log.
 	SecondRelease = "11bdf3a3"
 	// FourthRelease, 0.4, is the last that stores a role which trusts everybody.
@@ -26,14 +28,14 @@ const (
 
 // Releases is the one list of released commits, the oldest first. Package integration/released says how to add one.
 var Releases = []string{
-	"0c14d28", SecondRelease, "206c23f9", FourthRelease, FifthRelease, "514f19ef", SeventhRelease, EighthRelease, "2ccb1170c",
+	FirstRelease, SecondRelease, "206c23f9", FourthRelease, FifthRelease, "514f19ef", SeventhRelease, EighthRelease, "2ccb1170c",
 }
 
 // LastRelease is the newest of Releases.
 var LastRelease = Releases[len(Releases)-1]
 
 // RunReleases are the releases whose command some test runs. Of the others, tests open only the stored data.
-var RunReleases = []string{SecondRelease, FourthRelease, FifthRelease, SeventhRelease, EighthRelease, LastRelease}
+var RunReleases = []string{FirstRelease, SecondRelease, FourthRelease, FifthRelease, SeventhRelease, EighthRelease, LastRelease}
 
 // folderDigits is how many digits of its commit name the folder of a release.
 const folderDigits = 7
