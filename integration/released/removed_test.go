@@ -12,9 +12,9 @@ var (
 	// removedNames has names of the supported packages, such as client.Open or client.Client.Put.
 	removedNames = []string{
 		"access.Policy.NamesIdentities",
+		"admin.Client.SigningKeys",
+		"admin.Client.VerifySignature",
 		"client.Config.WrapConn",
-		"pb.MemberListAnswer.AccessFlags",
-		"pb.MemberListAnswer.GetAccessFlags",
 		"s3.Adoption",
 		"s3.AdoptionProgress",
 		"s3.DefaultMaxRequests",

@@ -218,7 +218,7 @@ func TestMinIOAdminNeedsOperatorGateway(t *testing.T) {
 		}
 		text := fmt.Appendf(nil, "AWS4-HMAC-SHA256\n%s\n%s/%s/s3/aws4_request\n%x", q.Stamp, q.Stamp[:8], region, sha256.Sum256(q.CanonicalRequest))
 		ticket, err := gateway.Ticket(t.Context(), &pb.KeyTicketRequest{
-			Id: key.ID, Day: q.Stamp[:8], Region: region, Texts: [][]byte{text}, Signature: q.Signature,
+			Id: key.ID, Day: q.Stamp[:8], Region: region, Texts: [][]byte{text}, Signature: q.Signature, SupportsLoad: true,
 		})
 		w.noError(err)
 		if len(ticket.SigningKey) == 0 {

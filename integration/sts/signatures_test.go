@@ -174,19 +174,20 @@ func testSDK(w *world) {
 	}
 }
 
-// testOldGateways sends what released gateways send.
+// testOldGateways: a gateway without tickets is refused, and a session gets no ticket without its token.
 func testOldGateways(w *world) {
 	_, key := w.newUser("carol", "read:docs")
 	session, day := w.session(w.sts(key, "GetSessionToken")), time.Now().UTC().Format("20060102")
-	for id, want := range map[string]protocol.Kind{key.ID: protocol.Unsupported, session.ID: protocol.Unauthorized} {
-		if _, err := w.admin.SigningKeys(w.Context(), id, day, "anywhere", "s3"); protocol.KindOf(err) != want {
-			w.Errorf("signing keys of %s: %v", id, err)
-		}
-		if _, err := w.admin.VerifySignature(w.Context(), id, nil, nil); protocol.KindOf(err) != want {
-			w.Errorf("a signature of %s: %v", id, err)
+	for _, path := range []string{protocol.PathKeySigning, protocol.PathKeyVerify} {
+		err := w.cluster.Client().Ask(w.Context(), path, &pb.KeySigningRequest{Id: key.ID}, &pb.KeySigningAnswer{})
+		if protocol.KindOf(err) != protocol.Unsupported {
+			w.Errorf("%s: %v", path, err)
 		}
 	}
-	q := &pb.KeyTicketRequest{Id: session.ID, Day: day, Region: "anywhere", Texts: [][]byte{[]byte("text")}, Signature: hmacOf(session.signingKey(day+"/anywhere/s3/aws4_request"), "text")}
+	q := &pb.KeyTicketRequest{
+		Id: session.ID, Day: day, Region: "anywhere", Texts: [][]byte{[]byte("text")}, SupportsLoad: true,
+		Signature: hmacOf(session.signingKey(day+"/anywhere/s3/aws4_request"), "text"),
+	}
 	if ans, err := w.admin.Ticket(w.Context(), q); ans.GetOutcome() != pb.KeyTicketAnswer_NO_KEY {
 		w.Errorf("a ticket without the token: %v, %v", ans, err)
 	}

@@ -80,7 +80,7 @@ func (d *decider) requireAdoption(bucket string) error {
 	case found.GetBucket().GetState() == pb.BucketState_BUCKET_STATE_ABSENT:
 		return protocol.Errorf(protocol.NoSuchBucket, "there is no bucket %s", bucket)
 	}
-	return protocol.RefusedGrant.Errorf("bucket %s has not been created, so %s needs all or configure on it for a fork; once it has an S3 setting, such as a bucket tag, read and list are enough",
+	return protocol.RefusedGrant.Errorf("bucket %s has not been created, so %s needs all or configure on it for a fork; after `ashlar bucket set %[1]s --owner ashlar`, read and list are enough",
 		bucket, d.caller.Name())
 }
 

@@ -109,15 +109,6 @@ func (a *API) listSlowestDisks(nodes []*pb.BlockNode, limit int) (disks []*pb.Di
 }
 
 // noteGateway records that the sender of ctx's request serves an S3 client, to find gateways that send no reports.
-func (a *API) noteGateway(ctx context.Context, isOld bool) {
-	a.load.NoteActive(rpc.Caller(ctx), isOld, time.Now())
-}
-
-// keySigning serves gateways that do not delegate authorization.
-func (a *API) keySigning(ctx context.Context, q *pb.KeySigningRequest) (*pb.KeySigningAnswer, error) {
-	resp, err := a.keys.Signing(ctx, q)
-	if err == nil {
-		a.noteGateway(ctx, false)
-	}
-	return resp, err
+func (a *API) noteGateway(ctx context.Context) {
+	a.load.NoteActive(rpc.Caller(ctx), time.Now())
 }

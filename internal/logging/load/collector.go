@@ -17,9 +17,9 @@ const (
 	// Window is the time over which rates are averaged. A gateway that is silent for longer counts as missing.
 	Window        = windowReports * reportEvery
 	windowReports = 5
-	// missingMemory is how long a missing gateway stays listed, and oldMemory an idle one that sends no reports.
+	// missingMemory is how long a missing gateway stays listed, and silentMemory an idle one that sends no reports.
 	missingMemory = 10 * time.Minute
-	oldMemory     = time.Minute
+	silentMemory  = time.Minute
 	// maxGateways bounds each of three lists: operators' gateways, other gateways, and those that send no reports.
 	maxGateways   = 256
 	maxReportRows = tableCount * (orderCount*keptRows + 1)
@@ -61,17 +61,15 @@ type interval struct {
 	rows  []*pb.LoadRow
 }
 
-// activity holds when a gateway at some address last served a client, and when one of an earlier release did.
-type activity struct{ any, old time.Time }
-
 // Collector holds the recent reports of all gateways in the leader. The zero value is ready, and safe for concurrent use.
 type Collector struct {
 	mu       sync.Mutex
 	term     uint64
 	gateways map[gatewayID]*gateway
-	active   map[netip.Addr]activity
-	traces   []*collectedTrace
-	denials  denials
+	// active has when a gateway at each address last served a client.
+	active  map[netip.Addr]time.Time
+	traces  []*collectedTrace
+	denials denials
 	// former is indexed by instance.
 	former map[uint64]formerPeer
 }
@@ -156,29 +154,24 @@ func (c *Collector) expire(now time.Time) {
 		return now.Sub(g.heard) > missingMemory
 	})
 	maps.DeleteFunc(c.former, func(_ uint64, p formerPeer) bool { return now.Sub(p.heard) > missingMemory })
-	maps.DeleteFunc(c.active, func(_ netip.Addr, a activity) bool { return now.Sub(a.any) > oldMemory })
+	maps.DeleteFunc(c.active, func(_ netip.Addr, served time.Time) bool { return now.Sub(served) > silentMemory })
 	c.traces = slices.DeleteFunc(c.traces, func(t *collectedTrace) bool { return now.Sub(t.fetched) > traceTimeout })
 	if len(c.traces) == 0 {
 		c.denials = denials{}
 	}
 }
 
-// NoteActive records that a gateway at an address serves a client. It is listed as too old if isOld is set, or if no
-// reports come from its address.
-func (c *Collector) NoteActive(at netip.Addr, isOld bool, now time.Time) {
+// NoteActive records that a gateway at an address serves a client. It is listed as silent if no reports come from there.
+func (c *Collector) NoteActive(at netip.Addr, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	a, isKnown := c.active[at]
-	if !isKnown && len(c.active) >= maxGateways {
+	if _, isKnown := c.active[at]; !isKnown && len(c.active) >= maxGateways {
 		return
 	}
-	if a.any = now; isOld {
-		a.old = now
-	}
 	if c.active == nil {
-		c.active = map[netip.Addr]activity{}
+		c.active = map[netip.Addr]time.Time{}
 	}
-	c.active[at] = a
+	c.active[at] = now
 }
 
 // listGateways returns the state of each gateway. trace is the id of the trace that they should run, or 0.
@@ -200,8 +193,8 @@ func (c *Collector) listGateways(trace uint64, now time.Time) *pb.LoadSources {
 		entry.Instance, entry.Requests = id.instance, countRequests(g.intervals)
 		all = append(all, entry)
 	}
-	for at, a := range c.active {
-		if !reports[at] || now.Sub(a.old) <= oldMemory {
+	for at := range c.active {
+		if !reports[at] {
 			all = append(all, &pb.GatewayLoad{State: pb.GatewayLoad_TOO_OLD, Address: at.String()})
 		}
 	}

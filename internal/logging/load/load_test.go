@@ -187,14 +187,13 @@ func TestMissingGateways(t *testing.T) {
 			b.expectGateways("a:REPORTING b:MISSING")
 		}
 		b.start("b")
-		b.leader.NoteActive(loopback, false, time.Now())
+		b.leader.NoteActive(loopback, time.Now())
 		b.expectGateways("a:REPORTING b:REPORTING")
-		b.leader.NoteActive(loopback, true, time.Now())
-		b.leader.NoteActive(loopback.Next(), false, time.Now())
+		b.leader.NoteActive(loopback.Next(), time.Now())
 		b.start("d").stop()
 		synctest.Wait()
-		b.expectGateways(":TOO_OLD :TOO_OLD a:REPORTING b:REPORTING")
-		advance(2 * oldMemory)
+		b.expectGateways(":TOO_OLD a:REPORTING b:REPORTING")
+		advance(2 * silentMemory)
 		b.expectGateways("a:REPORTING b:REPORTING")
 	})
 }

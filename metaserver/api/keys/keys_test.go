@@ -110,10 +110,6 @@ func TestEnd(t *testing.T) {
 	for what, check := range map[string]func() error{
 		"named": func() error { _, err := v.CheckNamed(t.Context(), key.ID); return err },
 		"proof": func() error { _, err := v.CheckProof(t.Context(), key.Authorize(nil), nil); return err },
-		"signing": func() error {
-			_, err := v.Signing(t.Context(), &pb.KeySigningRequest{Id: key.ID, Day: "20260102"})
-			return err
-		},
 	} {
 		if err := check(); protocol.KindOf(err) != protocol.Unauthorized {
 			t.Errorf("%s after the end: %v", what, err)
@@ -199,7 +195,7 @@ func TestBadRequests(t *testing.T) {
 			return err
 		},
 		"no day": func() error {
-			_, err := v.Signing(t.Context(), &pb.KeySigningRequest{Id: id, Day: "20261301"})
+			_, err := v.Ticket(t.Context(), &access.Principal{}, &pb.KeyTicketRequest{Id: id, Day: "20261301"})
 			return err
 		},
 		"an id of another form": func() error {
@@ -216,35 +212,17 @@ func TestBadRequests(t *testing.T) {
 	}
 }
 
-// TestSigning: a gateway gets the signing keys of the present secret and of one that still counts.
-func TestSigning(t *testing.T) {
-	l := newLog(t)
-	v := newVerbs(l)
-	key := createKey(t, v, &pb.KeyCreateRequest{})
-	if _, err := v.Rotate(t.Context(), &pb.KeyRotateRequest{Id: key.ID, KeepOldMs: 1000}); err != nil {
-		t.Fatal(err)
-	}
-	q := &pb.KeySigningRequest{Id: key.ID, Day: "20260102", Region: "here", Service: "s3"}
-	ans, err := v.Signing(t.Context(), q)
-	if err != nil || len(ans.GetSigningKeys()) != 2 || string(ans.GetSigningKeys()[1]) != string(key.Secret.SigningKey("20260102", "here", "s3")) {
-		t.Errorf("while the old secret counts: %d keys, %v", len(ans.GetSigningKeys()), err)
-	}
-	l.now = l.now.Add(time.Minute)
-	if ans, err = v.Signing(t.Context(), q); err != nil || len(ans.GetSigningKeys()) != 1 {
-		t.Errorf("after it: %d keys, %v", len(ans.GetSigningKeys()), err)
-	}
-}
-
-// TestVerify: a gateway learns whether a valid secret has made a signature of version 2.
-func TestVerify(t *testing.T) {
+// A gateway gets a ticket if a valid secret has made a signature of version 2.
+func TestTicketNeedsAValidSecret(t *testing.T) {
 	l := newLog(t)
 	v := newVerbs(l)
 	key, other := createKey(t, v, &pb.KeyCreateRequest{}), createKey(t, v, &pb.KeyCreateRequest{})
 	verify := func(secret string, texts ...[]byte) (bool, error) {
 		mac := hmac.New(sha1.New, []byte(secret))
 		mac.Write([]byte("signed"))
-		ans, err := v.Verify(t.Context(), &pb.KeyVerifyRequest{Id: key.ID, Texts: texts, Signature: mac.Sum(nil)})
-		return ans.GetValid(), err
+		operator := &access.Principal{Grants: access.Grants{{Verbs: access.Admin}}}
+		ans, err := v.Ticket(t.Context(), operator, &pb.KeyTicketRequest{Id: key.ID, Texts: texts, Signature: mac.Sum(nil)})
+		return len(ans.GetTicket()) > 0, err
 	}
 	want := func(what, secret string, want bool) {
 		t.Helper()
@@ -270,7 +248,7 @@ func TestVerify(t *testing.T) {
 	if _, err := v.Revoke(t.Context(), &pb.KeyRevokeRequest{Id: key.ID}); err != nil {
 		t.Fatal(err)
 	}
-	if valid, err := verify(rotated.GetSecret(), []byte("signed")); valid || protocol.KindOf(err) != protocol.Unauthorized {
+	if valid, err := verify(rotated.GetSecret(), []byte("signed")); valid || err != nil {
 		t.Errorf("a revoked key: %t, %v", valid, err)
 	}
 }

@@ -81,9 +81,9 @@ type signedTarget struct{ method, path, query string }
 func checkCanonicalRequest(q *pb.QueryRequest, now time.Time) (signedTarget, error) {
 	signed, err := time.Parse(stampLayout, q.GetStamp())
 	switch {
-	case err != nil || len(q.GetRegion()) > maxSigningPart || len(q.GetCanonicalRequest()) > maxCanonicalRequest:
+	case err != nil || len(q.GetRegion()) > maxRegion || len(q.GetCanonicalRequest()) > maxCanonicalRequest:
 		return signedTarget{}, awsquery.Errorf(http.StatusBadRequest, "IncompleteSignature",
-			"a signature must have a time like %s, and a region of at most %d bytes", stampLayout, maxSigningPart)
+			"a signature must have a time like %s, and a region of at most %d bytes", stampLayout, maxRegion)
 	case now.Sub(signed).Abs() > maxSkew:
 		return signedTarget{}, awsquery.Errorf(http.StatusBadRequest, "RequestExpired",
 			"the request was signed at %s, and this metaserver's clock says %s; they may differ by %d minutes",

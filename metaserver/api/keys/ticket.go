@@ -30,7 +30,7 @@ func (v *Verbs) Ticket(ctx context.Context, gateway *access.Principal, q *pb.Key
 		return nil, err
 	}
 	if q.GetDay() != "" {
-		if err := checkSigningPlace(q.GetDay(), q.GetRegion(), signedService); err != nil {
+		if err := checkSigningPlace(q.GetDay(), q.GetRegion()); err != nil {
 			return nil, err
 		}
 	}
