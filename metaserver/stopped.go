@@ -91,6 +91,3 @@ func (f Folder) IssueAdmin() (*join.File, error) {
 	}
 	return credentials.IssueAdmin(credentials.Folder{Dir: f.Dir, Key: folder.Key()})
 }
-
-// IssueAdmin is [Folder.IssueAdmin] for an unencrypted folder.
-func IssueAdmin(dir string) (*join.File, error) { return Folder{Dir: dir}.IssueAdmin() }

@@ -61,7 +61,7 @@ func (all *nodes) ping(_ context.Context, address string) (*pb.BlockserverStatus
 	return &pb.BlockserverStatus{Node: n.id, Registered: true, Incarnation: 1, MakesPieces: true}, nil
 }
 
-func (*nodes) ReadInventoryPage(context.Context, string, protocol.Hash) (*pb.InventoryPage, error) {
+func (*nodes) QueryInventory(context.Context, string, *pb.InventoryRequest) (*pb.InventoryPage, error) {
 	return nil, errLeftOut
 }
 

@@ -150,7 +150,8 @@ var rooms = []room{
 	{"cmd/internal/spill", []string{"protocol", "metaserver/state", "metaserver/table"}},
 	{"cmd", withSDK()},
 	{"integration", []string{"..."}},
-	{"client/embedded", []string{"protocol", "protocol/trust", "blockserver/...", "metaserver/..."}},
+	{"client/embedded", []string{"protocol", "protocol/trust", "blockserver/...", "metaserver/...", "client/s3/adoption"}},
+	{"client/s3/adoption", []string{"protocol/pb", "client", "client/s3/internal/legacy", "metaserver", "metaserver/state"}},
 	{"client/ashlartest", []string{"protocol", "client", "client/embedded", "metaserver/replica"}},
 
 	{"internal/health/advice", []string{"protocol", "protocol/pb", "protocol/trust"}},
@@ -217,15 +218,13 @@ var rooms = []room{
 		"metaserver/api", []string{
 			"protocol/...", "metaserver/state/...", "metaserver/replica", "metaserver/schedule", "metaserver/dispatch/...", "metaserver/api/...",
 			"metaserver/internal/gc", "metaserver/internal/iam", "metaserver/internal/minioadmin", "metaserver/internal/oidc", "metaserver/internal/reservation",
-			"metaserver/internal/admission", "metaserver/internal/catchup", "metaserver/internal/pastfindings", "metaserver/internal/peerflags",
-			"metaserver/internal/stopping",
+			"metaserver/internal/admission", "metaserver/internal/catchup", "metaserver/internal/pastfindings", "metaserver/internal/stopping",
 		},
 	},
 	{"metaserver/internal/minioadmin", []string{"protocol", "protocol/access", "protocol/pb", "metaserver/internal/iam"}},
 	{"metaserver/internal/iam", []string{"protocol", "protocol/access", "protocol/pb"}},
 	{"metaserver/internal/admission", []string{"protocol/...", "metaserver/state/..."}},
 	{"metaserver/internal/pastfindings", []string{"protocol/pb", "metaserver/state/..."}},
-	{"metaserver/internal/peerflags", []string{"protocol/...", "metaserver/state/..."}},
 	{"metaserver/internal/stopping", []string{"protocol/pb", "metaserver/api/survival", "metaserver/state/..."}},
 	{"metaserver/internal/upgrade", []string{"protocol", "protocol/pb", "metaserver/state/..."}},
 	{"metaserver/internal/oidc", []string{"protocol", "protocol/pb"}},
@@ -265,7 +264,7 @@ var owners = map[string][]string{
 }
 
 // topLayer may use every library, and tests may import it.
-var topLayer = []string{"cmd", "integration", "client/ashlartest", "client/embedded"}
+var topLayer = []string{"cmd", "integration", "client/ashlartest", "client/embedded", "client/s3/adoption"}
 
 // testHelpers may be imported only by tests and by each other.
 var testHelpers = []string{"integration", "internal/minio/miniofolder/miniotest", "cmd/ashlar/internal/console/consoletest"}

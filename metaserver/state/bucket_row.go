@@ -191,8 +191,7 @@ func (a *applier) createdBucket(bucket string) (*record.Bucket, error) {
 	}
 	if row.Frozen || a.findObject(keyMarker(bucket)) != nil || a.hasRows(keyOldSettings(bucket)) {
 		return nil, protocol.Errorf(protocol.NotAdopted,
-			"bucket %s has its S3 settings in %s, as the previous release keeps them; `ashlar s3 adopt %s` moves them into the log",
-			bucket, protocol.GatewayBucket, bucket)
+			"bucket %s is not adopted yet: the cluster is moving its S3 settings into the metadata; try again, and if this lasts, see `ashlar doctor`", bucket)
 	}
 	if err := a.guardFormerOwner(bucket, row); err != nil {
 		return nil, err

@@ -101,7 +101,7 @@ func (a *applier) guardImport(bucket string, m *pb.Import) (*record.Bucket, erro
 	if !IsCreated(row) {
 		return nil, cmp.Or(a.checkBucketExists(bucket, row, nil),
 			error(protocol.Errorf(protocol.NotAdopted,
-				"imports need a bucket whose settings are in the cluster's metadata; `ashlar s3 adopt %s` migrates them", bucket)))
+				"imports need a created bucket, and %s is none yet; run `ashlar bucket set %[1]s --owner ashlar` first", bucket)))
 	}
 	return row, a.guardCursorMove(bucket, m.GetCursor())
 }

@@ -222,8 +222,8 @@ func findPreviewRules(r Reader, q *pb.LifecyclePreviewRequest, now Instant, buck
 	// Until a bucket is migrated, its objects' tags are in the gateways' legacy format. A preview of tag filters would
 	// miss objects that the rules will delete.
 	if bucket != pb.BucketState_BUCKET_STATE_CREATED && slices.ContainsFunc(c.Rules, func(r lifecycle.Rule) bool { return len(r.Tags) > 0 }) {
-		return nil, protocol.Errorf(protocol.NotAdopted, "the tags of bucket %s are not all in the log; `ashlar s3 adopt %s` moves them there",
-			q.Bucket, q.Bucket)
+		return nil, protocol.Errorf(protocol.NotAdopted,
+			"a preview of rules about tags needs a created bucket, and %s is none yet; run `ashlar bucket set %[1]s --owner ashlar` first", q.Bucket)
 	}
 	return &Lifecycle{bucket: q.Bucket, rules: c.Rules, start: startLifecycle(now, sent)}, nil
 }

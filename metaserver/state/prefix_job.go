@@ -56,7 +56,7 @@ func (a *applier) guardSources(job *record.PrefixJob) error {
 func (a *applier) guardJobLimits(job *record.PrefixJob) error {
 	if a.cluster.FrozenBuckets > 0 && mayChangeOld(job) {
 		return protocol.Errorf(protocol.Busy,
-			"the settings in %s cannot change while a bucket is adopted; try again, or finish that with `ashlar s3 adopt --all`", protocol.GatewayBucket)
+			"the settings in %s cannot change while a bucket is adopted; try again", protocol.GatewayBucket)
 	}
 	if a.cluster.Counters.PrefixJobs >= protocol.MaxPrefixJobs {
 		return protocol.Errorf(protocol.LimitExceeded,

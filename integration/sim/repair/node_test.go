@@ -206,7 +206,7 @@ func (w *world) SendOrders(ctx context.Context, address string, q *pb.OrdersRequ
 	return ans, nil
 }
 
-// ReadInventoryPage implements dispatch.Nodes. An inventory would count copies whose result a batch has lost.
-func (*world) ReadInventoryPage(context.Context, string, protocol.Hash) (*pb.InventoryPage, error) {
+// QueryInventory implements dispatch.Nodes. An inventory would count copies whose result a batch has lost.
+func (*world) QueryInventory(context.Context, string, *pb.InventoryRequest) (*pb.InventoryPage, error) {
 	return nil, protocol.Errorf(protocol.Unsupported, "the simulation leaves inventories out")
 }

@@ -10,9 +10,6 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// NamesLevel is the feature level from which the metadata has the machine of a node, and the zone of a metaserver.
-const NamesLevel = 9
-
 // Node is the row of a node, or its description in a response.
 type Node interface {
 	GetMachine() string
@@ -21,7 +18,7 @@ type Node interface {
 }
 
 // MachineOf returns the name of a node's machine. A node that has registered none is known by its zone: that is how
-// `ashlar server` named its machine below NamesLevel, and how operators name a group of separate blockservers.
+// `ashlar server` named its machine in the rows of old releases, and how operators name a group of separate blockservers.
 func MachineOf(n Node) string { return cmp.Or(n.GetMachine(), n.GetZone()) }
 
 // ZoneOf returns the zone of a machine of `ashlar server`, or "" if it has no node that keeps blocks.

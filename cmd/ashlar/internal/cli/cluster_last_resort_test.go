@@ -29,7 +29,7 @@ func TestLastResortNeedsTheFolder(t *testing.T) {
 	s := servers.StartMeta(t, metaserver.Config{Dir: dir, Bootstrap: true})
 	defer servers.Close(t, s)
 	login := filepath.Join(t.TempDir(), "login.pem")
-	f, err := metaserver.IssueAdmin(dir)
+	f, err := metaserver.Folder{Dir: dir}.IssueAdmin()
 	if err != nil || f.Save(login) != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,5 @@
 package console_test
 
-//lint:file-ignore SA1019 Only WrapConn lets a test lose a response of a metaserver.
-
 import (
 	"cmp"
 	"context"
