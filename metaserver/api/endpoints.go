@@ -6,7 +6,6 @@ import (
 	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
-	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -195,8 +194,8 @@ var endpoints = []endpoint{
 	forOperators(protocol.PathKeyCan, (*API).keyCan, inspects),
 	forManagers(protocol.PathKeyRevoke, (*identity.Verbs).RevokeKey, managesIdentities),
 	forManagers(protocol.PathKeySet, (*identity.Verbs).SetKey, managesIdentities),
-	forOperators(protocol.PathKeySigning, refuseOldGateway[*pb.KeySigningRequest], inspects),
-	forOperators(protocol.PathKeyVerify, refuseOldGateway[*pb.KeyVerifyRequest], inspects),
+	forOperators(protocol.PathKeySigning, (*API).refuseSigning, inspects),
+	forOperators(protocol.PathKeyVerify, (*API).refuseVerify, inspects),
 	// Replication to a second site. The first route is called at the source and needs the grant "secrets"; the others
 	// are called at the second site.
 	forClients(protocol.PathKeyExport, inKeys((*keys.Verbs).Export), access.Connect,
