@@ -74,7 +74,7 @@ func TestCrashedClusterIsMigrated(t *testing.T) {
 				func() bool { return s.folderFormat(last) == featurelevel.Floor },
 				func() bool {
 					out, _ := s.try(today, nil, "status", "-o", "json")
-					return strings.Contains(out, `"upgrade"`) && !strings.Contains(out, "has not started on")
+					return strings.Contains(out, `"upgrade"`) && !strings.Contains(out, "ashlar member remove")
 				},
 				func() bool { return s.level(today) == featurelevel.Floor },
 			} {

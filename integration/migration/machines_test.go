@@ -3,6 +3,9 @@
 package migration_test
 
 import (
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/cluster"
@@ -77,4 +80,26 @@ func TestThreeMachinesAreMigrated(t *testing.T) {
 	load.Write(c, 10)
 	load.Verify(c)
 	awaitDoctor(one, "All is well")
+}
+
+func TestMachineWithALostDiskIsMigrated(t *testing.T) {
+	tier.Need(t, tier.Full)
+	m := server.NewMachine(t, cluster.BuildReleased(t, t.Context(), cluster.EighthRelease), nil)
+	first := m.Start("a", "b", "c")
+	c := m.S3(first, first.Key())
+	load := server.NewLoad(t, c)
+	load.Write(c, 10)
+	wait.Until(t, "three voters", func() bool {
+		out, _ := m.Try("member", "list", "-o", "json")
+		return strings.Count(out, `"voter": true`)+strings.Count(out, `"voter":true`) == 3
+	})
+	lost := m.DiskID("c")
+	m.Kill()
+	if err := os.RemoveAll(filepath.Join(m.Dir, "c")); err != nil {
+		t.Fatal(err)
+	}
+	m.SetBinary(today)
+	m.Start("a", "b", "--lost", lost)
+	load.Write(c, 10)
+	load.Verify(c)
 }

@@ -269,59 +269,71 @@ func (b *upgradeBed) startMigration() {
 }
 
 func TestMigration(t *testing.T) {
-	run := func(name string, level uint32, test func(*testing.T, *upgradeBed)) {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { test(t, newStoppedBed(t, level)) })
+	t.Run("waits for every metaserver", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			b := newStoppedBed(t, 5)
+			b.announce("a", featurelevel.Floor)
+			b.trouble.Store("b:1", "older")
+			b.changeLeader()
+			b.expectMigrationWaits("still runs on metaserver b (b:1);")
+			b.trouble.Store("b:1", "down")
+			b.expectMigrationWaits("has not started on metaserver b (b:1);")
+			if _, err := b.d.PlanUpgrade(t.Context(), pb.Upgrade_FINALIZING); protocol.KindOf(err) != protocol.Unavailable {
+				t.Errorf("a finalization gives %v", err)
+			}
+			b.trouble.Delete("b:1")
+			b.expectMigrationWaits("not yet recorded by metaserver b (b:1);")
+			b.announce("b", featurelevel.Floor)
+			b.expectAfter(2*upgradeTick, pb.Upgrade_PENDING)
 		})
-	}
-	run("waits for every metaserver", 5, func(t *testing.T, b *upgradeBed) {
-		b.announce("a", featurelevel.Floor)
-		b.trouble.Store("b:1", "older")
-		b.changeLeader()
-		b.expectMigrationWaits("still runs on metaserver b (b:1);")
-		b.trouble.Store("b:1", "down")
-		b.expectMigrationWaits("has not started on metaserver b (b:1);")
-		if _, err := b.d.PlanUpgrade(t.Context(), pb.Upgrade_FINALIZING); protocol.KindOf(err) != protocol.Unavailable {
-			t.Errorf("a finalization gives %v", err)
-		}
-		b.announce("b", featurelevel.Floor)
-		b.expectAfter(2*upgradeTick, pb.Upgrade_PENDING)
 	})
-	run("names a member whose join was cut off", 5, func(_ *testing.T, b *upgradeBed) {
-		b.members = []string{"a", "b", "c"}
-		b.startMigration()
-		b.expectMigrationWaits("metaserver c (joining)")
+	t.Run("names a member whose join was cut off", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			b := newStoppedBed(t, 5)
+			b.members = []string{"a", "b", "c"}
+			b.startMigration()
+			b.expectMigrationWaits("metaserver c (joining)")
+		})
 	})
-	run("waits for an old blockserver, and not for a silent one", 8, func(_ *testing.T, b *upgradeBed) {
-		b.trouble.Store(nodeAddress(1), "older")
-		b.startMigration()
-		b.expectMigrationWaits("still runs on blockserver 1")
-		b.trouble.Store(nodeAddress(1), "down")
-		b.expectAfter(2*upgradeTick, pb.Upgrade_PENDING)
+	t.Run("waits for an old blockserver, and not for a silent one", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			b := newStoppedBed(t, 8)
+			b.trouble.Store(nodeAddress(1), "older")
+			b.startMigration()
+			b.expectMigrationWaits("still runs on blockserver 1")
+			b.trouble.Store(nodeAddress(1), "down")
+			b.expectAfter(2*upgradeTick, pb.Upgrade_PENDING)
+		})
 	})
-	run("counts a large store of level 2 first", 2, func(t *testing.T, b *upgradeBed) {
-		for i := range 10_001 {
-			b.mustApply(&record.Command{Body: &record.Command_Commit{Commit: &pb.CommitRequest{Bucket: "bucket", Name: fmt.Sprint(i)}}})
-		}
-		b.startMigration()
-		b.expectAfter(4*upgradeTick, pb.Upgrade_PENDING)
-		if row, err := state.ClusterRow(b.rows.View()); err != nil || !row.GetUsageCounted() {
-			t.Errorf("the objects are not counted: %v", err)
-		}
+	t.Run("counts a large store of level 2 first", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			b := newStoppedBed(t, 2)
+			for i := range 10_001 {
+				b.mustApply(&record.Command{Body: &record.Command_Commit{Commit: &pb.CommitRequest{Bucket: "bucket", Name: fmt.Sprint(i)}}})
+			}
+			b.startMigration()
+			b.expectAfter(4*upgradeTick, pb.Upgrade_PENDING)
+			if row, err := state.ClusterRow(b.rows.View()); err != nil || !row.GetUsageCounted() {
+				t.Errorf("the objects are not counted: %v", err)
+			}
+		})
 	})
-	run("ignores an old hold, and deletes its record", 5, func(t *testing.T, b *upgradeBed) {
-		for _, name := range []string{"upgrade-to-level-6", "upgrade-to-level-9"} {
-			b.mustApply(&record.Command{Body: &record.Command_Commit{Commit: &pb.CommitRequest{
-				Bucket: protocol.BackupBucket, Name: name, UserMetadata: []*pb.Meta{{Key: "record1", Value: `{"generation":1,"held":true}`}},
-			}}})
-		}
-		b.startMigration()
-		b.expectNewWeek()
-		b.announce("a", state.FeatureLevel)
-		b.announce("b", state.FeatureLevel)
-		b.expectAfter(3*upgradeTick, pb.Upgrade_FINALIZED)
-		if row, err := state.ClusterRow(b.rows.View()); err != nil || row.GetCounters().GetObjects() != 0 {
-			t.Errorf("a record is left: %v, %v", row.GetCounters(), err)
-		}
+	t.Run("ignores an old hold, and deletes its record", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			b := newStoppedBed(t, 5)
+			for _, name := range []string{"upgrade-to-level-6", "upgrade-to-level-9"} {
+				b.mustApply(&record.Command{Body: &record.Command_Commit{Commit: &pb.CommitRequest{
+					Bucket: protocol.BackupBucket, Name: name, UserMetadata: []*pb.Meta{{Key: "record1", Value: `{"generation":1,"held":true}`}},
+				}}})
+			}
+			b.startMigration()
+			b.expectNewWeek()
+			b.announce("a", state.FeatureLevel)
+			b.announce("b", state.FeatureLevel)
+			b.expectAfter(3*upgradeTick, pb.Upgrade_FINALIZED)
+			if row, err := state.ClusterRow(b.rows.View()); err != nil || row.GetCounters().GetObjects() != 0 {
+				t.Errorf("a record is left: %v, %v", row.GetCounters(), err)
+			}
+		})
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/backup/importrecord"
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/internal/minio/movemark"
 	"github.com/ashlar/ashlar/internal/security/securerandom"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -125,5 +126,26 @@ func TestHoldsLeaveHalfOfTheBallast(t *testing.T) {
 	}
 	if r, err := m.Propose(testContext(t), deleteCommand("new")); err != nil || r.Kind != 0 {
 		t.Errorf("delete: %v, %v", r, err)
+	}
+}
+
+// An old store takes no deletes until it is migrated, so the migration must get their space.
+func TestAMigrationGetsTheBallast(t *testing.T) {
+	t.Parallel()
+	_, m := newGroupOnDisk(t, "m0", "64M")
+	wait.Until(t, "there is ballast", func() bool {
+		info, err := os.Stat(ballastIn(m.dir).path)
+		return err == nil && uint64(info.Size()) == space{total: 64 << 20}.ballastSize()
+	})
+	m.fillDiskAtOnce(t, filepath.Join(m.dir, "..", "other"))
+	wait.Until(t, "it sees the full disk", func() bool {
+		free, _, _ := m.DiskRoom()
+		return free < 1<<19
+	})
+	announce := &record.Command{Body: &record.Command_PutMetaMember{PutMetaMember: &record.PutMetaMember{Member: &record.MetaMember{
+		Id: "m0", ClientAddress: "h:1", RaftAddress: "h:2", AdminAddress: "h:3", FeatureLevel: featurelevel.Floor,
+	}}}}
+	if _, err := m.Propose(testContext(t), announce); err != nil {
+		t.Errorf("an announcement on a full disk: %v", err)
 	}
 }

@@ -389,11 +389,14 @@ func isMarkOfMove(cmd *record.Command) bool {
 // because it also ends the grace period. Such holds expire, and protocol.MaxHolds bounds their space.
 func isHoldOfRead(cmd *record.Command) bool { return cmd.GetHold().GetVersion() != nil }
 
-// isDeleting reports whether a client that deletes waits for a command.
+// isDeleting reports whether a client that deletes waits for a command. In an old store, it also waits for those of the
+// migration.
 func isDeleting(cmd *record.Command) bool {
 	switch cmd.GetBody().(type) {
 	case *record.Command_OpenSession, *record.Command_Delete, *record.Command_DeleteVersions, *record.Command_DeletePrefix,
 		*record.Command_AbortUpload, *record.Command_EmptyTrash, *record.Command_DeleteSnapshot, *record.Command_DeleteBucket:
+		return true
+	case *record.Command_PutMetaMember, *record.Command_CountUsage, *record.Command_PutSettings:
 		return true
 	default:
 		return isRecordOfMove(cmd)

@@ -55,12 +55,15 @@ func (p Progress) Obstacle(s Survey) string {
 			unmarked = append(unmarked, NameMetaserver(m.GetId(), m.GetClientAddress()))
 		}
 	}
+	absent := slices.DeleteFunc(slices.Clone(unmarked), func(name string) bool { return !slices.Contains(s.Silent, name) })
 	isMigrating := p.State() == pb.Upgrade_MIGRATING
 	switch {
 	case len(s.Outdated) > 0:
 		return "an earlier release still runs on " + nameSome(s.Outdated) + "; upgrade every server"
+	case isMigrating && len(absent) > 0:
+		return "this release has not started on " + nameSome(absent) + "; start it there, or run `ashlar member remove` for a metaserver that will not return"
 	case isMigrating && len(unmarked) > 0:
-		return "this release has not started on " + nameSome(unmarked) + "; start it there, or run `ashlar member remove` for a metaserver that will not return"
+		return "the new feature level is not yet recorded by " + nameSome(unmarked) + "; if this lasts, make its disk writable and free space there, or run `ashlar member remove`"
 	case isMigrating && !p.Cluster.GetUsageCounted():
 		return "the leader is counting the objects of each bucket; wait for that"
 	case isMigrating:

@@ -221,15 +221,16 @@ func removeChecked(ctx context.Context, c *client.Client, acceptLoss bool, find 
 // Remove takes the servers out of the cluster without a check. It calls ifLocked for a node that object lock protects.
 func (l Loss) Remove(ctx context.Context, c *client.Client, ifLocked func(ctx context.Context, node uint32, refused error) error) (failed error) {
 	operator := admin.New(c)
+	// A lost metaserver holds up a migration, during which no node can be removed.
+	for _, id := range l.Members {
+		_, err := operator.RemoveMember(ctx, id, true)
+		failed = errors.Join(failed, err)
+	}
 	for _, node := range l.Nodes {
 		err := operator.Remove(ctx, node, true)
 		if protocol.KindOf(err) == protocol.Locked {
 			err = ifLocked(ctx, node, err)
 		}
-		failed = errors.Join(failed, err)
-	}
-	for _, id := range l.Members {
-		_, err := operator.RemoveMember(ctx, id, true)
 		failed = errors.Join(failed, err)
 	}
 	return failed
