@@ -20,6 +20,7 @@ func TestAClientWithoutKeyWaitsForAllFlags(t *testing.T) {
 		"nobody requires keys": {{"b", nil, protocol.Unavailable}, {"a", none, protocol.Unavailable}, {"b", none, 0}},
 		"the last one does":    {{"b", nil, protocol.Unavailable}, {"a", none, protocol.Unavailable}, {"b", requiresKeys, protocol.Unauthorized}},
 		"the first one does":   {{"b", nil, protocol.Unavailable}, {"a", requiresKeys, protocol.Unauthorized}},
+		"one is still joining": {{"c", nil, protocol.Unavailable}, {"b", none, protocol.Unavailable}, {"a", none, 0}},
 		"its own row is late":  {{"b", none, protocol.Unavailable}, {"a", none, 0}},
 	} {
 		a, log := startAtLevel(t, featurelevel.Floor, 0)

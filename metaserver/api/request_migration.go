@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
+	"github.com/ashlar/ashlar/internal/cluster/pbversion"
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -18,19 +20,19 @@ func (a *API) refuseDuringMigration(ctx context.Context, cmd *record.Command) er
 	if a.isMigrated.Load() {
 		return nil
 	}
-	var level uint32
+	var cluster *record.Cluster
 	for _, consistency := range []pb.Level{pb.Level_LEVEL_STALE, pb.Level_LEVEL_LINEARIZABLE} {
-		cluster, err := readAnyway(ctx, a, consistency, nil, struct{}{}, clusterRow)
+		var err error
+		cluster, err = readAnyway(ctx, a, consistency, nil, struct{}{}, clusterRow)
 		if err != nil {
 			return err
 		}
-		level = cluster.GetSettings().GetFeatureLevel()
-		if level >= featurelevel.Floor {
+		if cluster.GetSettings().GetFeatureLevel() >= featurelevel.Floor {
 			a.isMigrated.Store(true)
 			return nil
 		}
 	}
-	if !featurelevel.NeedsMigration(level) || a.mayRegisterEarly(cmd.GetRegister(), level) {
+	if !featurelevel.NeedsMigration(cluster.GetSettings().GetFeatureLevel()) || a.mayRegisterEarly(cmd.GetRegister(), cluster) {
 		return nil
 	}
 	return protocol.Errorf(protocol.Unavailable, "the store takes changes once it is migrated to this release; `ashlar doctor` says what that waits for")
@@ -38,9 +40,14 @@ func (a *API) refuseDuringMigration(ctx context.Context, cmd *record.Command) er
 
 // mayRegisterEarly reports whether a node may register before the migration has ended. With TLS, it serves no reads until
 // it has registered. It first waits for a while, because a lower level does not record its machine.
-func (a *API) mayRegisterEarly(q *pb.RegisterRequest, level uint32) bool {
-	if q == nil || a.cfg.Group().Led < SettleTime {
+func (a *API) mayRegisterEarly(q *pb.RegisterRequest, cluster *record.Cluster) bool {
+	switch {
+	case q == nil:
+		return false
+	case state.PresentVersion(cluster).Less(pbversion.From(q.GetHighestSeen())):
+		return true // The metadata was rolled back, which the log must learn before new changes hide the gap.
+	case a.cfg.Group().Led < SettleTime:
 		return false
 	}
-	return level >= firstLockLevel || q.GetFirstLock() == nil
+	return cluster.GetSettings().GetFeatureLevel() >= firstLockLevel || q.GetFirstLock() == nil
 }

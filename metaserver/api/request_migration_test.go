@@ -25,7 +25,7 @@ func startAtLevel(t *testing.T, level uint32, led time.Duration) (*API, *overtak
 	l.mustApply(t, &record.Command{Body: &record.Command_Bootstrap{Bootstrap: &record.Bootstrap{
 		Cluster: slices.Repeat([]byte{1}, 16), Settings: &record.Settings{Redundancy: 1, Quorum: 1, FeatureLevel: level},
 	}}})
-	group := func() Group { return Group{Leader: "a", Led: led} }
+	group := func() Group { return Group{Leader: "a", Voters: []string{"a", "b"}, Led: led} }
 	return New(Config{Log: l, Self: "a", Group: group, Metrics: NewMetrics(prometheus.NewRegistry())}), l
 }
 
@@ -55,5 +55,17 @@ func TestWhatPassesDuringAMigration(t *testing.T) {
 		if _, err := a.propose(t.Context(), c.cmd); protocol.KindOf(err) != c.want {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}
+	}
+}
+
+func TestARollbackIsNoticedAtOnceDuringAMigration(t *testing.T) {
+	a, log := startAtLevel(t, featurelevel.Floor-1, 0)
+	id := slices.Repeat([]byte{2}, 16)
+	_, refusal := a.propose(t.Context(), &record.Command{Body: &record.Command_Register{Register: &pb.RegisterRequest{
+		Identity: id, Start: id, Address: "node:1", Disks: []*pb.DiskInfo{{Disk: id, CapacityBytes: 1 << 30}},
+		HighestSeen: &pb.Version{Generation: 1, Counter: 100},
+	}}})
+	if cluster, err := state.ClusterRow(log.table); err != nil || cluster.GetMet().GetCounter() != 100 {
+		t.Errorf("the state has met version %v (%v), and the node was told: %v", cluster.GetMet(), err, refusal)
 	}
 }
