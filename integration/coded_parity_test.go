@@ -41,7 +41,7 @@ func TestVerifiedStripesOfFormat2(t *testing.T) {
 			var info pb.BlockInfoAnswer
 			first := protocol.HashOf(content[:blockSize])
 			err := b.sdk.Ask(b.ctx, protocol.PathBlockInfo, &pb.BlockInfoRequest{Hash: first[:]}, &info)
-			if err != nil || len(info.Stripes) != 1 || !parity.IsRawForm(info.Stripes[0].Pieces[0].Hash, info.Stripes[0].Pieces[0].Form) {
+			if err != nil || len(info.Stripes) != 1 || len(info.Stripes[0].Pieces[0].RawForm) == 0 {
 				t.Fatalf("the block is not in a stripe of format 2: %v, %v", &info, err)
 			}
 			b.setWork(&pb.WorkSetRequest{Resume: 1<<state.ClassSeal | 1<<state.ClassCode})

@@ -1354,7 +1354,7 @@ type PieceInfo struct {
 	// Absent while the piece is missing.
 	Copy *BlockCopy `protobuf:"bytes,4,opt,name=copy,proto3" json:"copy,omitempty"`
 	Use  PieceUse   `protobuf:"varint,5,opt,name=use,proto3,enum=ashlar.v1.PieceUse" json:"use,omitempty"`
-	// Release 0.9 sends it in place of form for a raw frame in parity format 2.
+	// Replaces form for a raw frame in parity format 2.
 	RawForm       []byte `protobuf:"bytes,720,opt,name=raw_form,json=rawForm,proto3" json:"raw_form,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
