@@ -190,14 +190,26 @@ func (a *applier) createdBucket(bucket string) (*record.Bucket, error) {
 		return nil, err
 	}
 	if row.Frozen || a.findObject(keyMarker(bucket)) != nil || a.hasRows(keyOldSettings(bucket)) {
-		return nil, protocol.Errorf(protocol.NotAdopted,
-			"bucket %s is not adopted yet: the cluster is moving its S3 settings into the metadata; try again, and if this lasts, see `ashlar doctor`", bucket)
+		return nil, notAdoptedError(bucket)
 	}
 	if err := a.guardFormerOwner(bucket, row); err != nil {
 		return nil, err
 	}
 	a.markCreated(row)
 	return row, nil
+}
+
+func notAdoptedError(bucket string) error {
+	return protocol.Errorf(protocol.NotAdopted,
+		"bucket %s is not adopted yet: the cluster is moving its S3 settings into the metadata; try again, and if this lasts, see `ashlar doctor`", bucket)
+}
+
+// notCreatedError is for a feature that needs a created bucket. Only an implicit one is sure to have the default owner.
+func notCreatedError(what, bucket string, found pb.BucketState) error {
+	if found == pb.BucketState_BUCKET_STATE_MARKED || found == pb.BucketState_BUCKET_STATE_ADOPTING {
+		return notAdoptedError(bucket)
+	}
+	return protocol.Errorf(protocol.NotAdopted, "%s needs a permanent bucket; run `ashlar bucket set %s --owner ashlar` first", what, bucket)
 }
 
 // guardFormerOwner refuses a settings migration that would give the trash of a deleted bucket to another owner.

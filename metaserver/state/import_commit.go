@@ -99,9 +99,7 @@ func (a *applier) admitImport(bucket, name string, m *pb.Import, o *record.Objec
 func (a *applier) guardImport(bucket string, m *pb.Import) (*record.Bucket, error) {
 	row := a.bucketRow(bucket)
 	if !IsCreated(row) {
-		return nil, cmp.Or(a.checkBucketExists(bucket, row, nil),
-			error(protocol.Errorf(protocol.NotAdopted,
-				"imports need a created bucket, and %s is none yet; run `ashlar bucket set %[1]s --owner ashlar` first", bucket)))
+		return nil, cmp.Or(a.checkBucketExists(bucket, row, nil), notCreatedError("an import", bucket, a.describeBucket(bucket, row).GetState()))
 	}
 	return row, a.guardCursorMove(bucket, m.GetCursor())
 }

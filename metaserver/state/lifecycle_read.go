@@ -222,8 +222,7 @@ func findPreviewRules(r Reader, q *pb.LifecyclePreviewRequest, now Instant, buck
 	// Until a bucket is migrated, its objects' tags are in the gateways' legacy format. A preview of tag filters would
 	// miss objects that the rules will delete.
 	if bucket != pb.BucketState_BUCKET_STATE_CREATED && slices.ContainsFunc(c.Rules, func(r lifecycle.Rule) bool { return len(r.Tags) > 0 }) {
-		return nil, protocol.Errorf(protocol.NotAdopted,
-			"a preview of rules about tags needs a created bucket, and %s is none yet; run `ashlar bucket set %[1]s --owner ashlar` first", q.Bucket)
+		return nil, notCreatedError("a preview of rules about tags", q.Bucket, bucket)
 	}
 	return &Lifecycle{bucket: q.Bucket, rules: c.Rules, start: startLifecycle(now, sent)}, nil
 }

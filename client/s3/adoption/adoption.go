@@ -3,23 +3,23 @@
 //
 // This package serves Ashlar's own servers. It is not part of the SDK.
 //
-// The leader finds the work in the state, and keeps no record of its own. A pass adopts each bucket, deletes its old
-// objects, and then sets the cluster's CreatesRows. Until that is set, it also adopts the buckets that exist only
-// through their objects, because those can have ACLs in their labels. Gateways respond with 503 for a bucket that waits.
+// The leader finds the work in the state, and keeps no record of its own. A pass adopts each bucket, and deletes its old
+// objects. The first also takes the buckets that exist only through their objects, because those can have ACLs in their
+// labels, and then sets the cluster's CreatesRows. Gateways respond with 503 for a bucket that waits.
 //
 // Invariants, by name:
 //
 //   - Any leader continues. Each step is a command that checks the one before it.
 //   - No setting stops it. One that cannot be copied is set aside, and its place is taken by a value that allows nothing.
-//   - Buckets are independent. A failure in one delays no other.
+//   - Buckets are independent. A failure in one stops no other.
 package adoption
 
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -123,7 +123,13 @@ func (a adopter) runPass(ctx context.Context, w work) bool {
 	}
 	defer c.Close()
 	a.logger.Info("adopting buckets: their S3 settings move into the metadata", "buckets", len(w.buckets))
-	var isPostponed atomic.Bool
+	hasFailed := false
+	if !w.createsRows {
+		if err := setCreatesRows(ctx, c, w.buckets); err != nil {
+			a.warn(ctx, "implicit buckets could not be adopted; will try again", "error", err)
+			hasFailed = true
+		}
+	}
 	var all errgroup.Group
 	all.SetLimit(maxBuckets)
 	for _, b := range w.buckets {
@@ -131,30 +137,33 @@ func (a adopter) runPass(ctx context.Context, w work) bool {
 			err := a.adopt(ctx, c, b)
 			if err != nil {
 				a.warn(ctx, "a bucket could not be adopted; will try again", "bucket", b.Name, "error", err)
-				isPostponed.CompareAndSwap(false, postponesDefault(b, err))
 			}
 			return err
 		})
 	}
-	failed := all.Wait()
-	if !w.createsRows && !isPostponed.Load() {
-		if _, _, err := c.Adopt(ctx, &pb.BucketAdoptRequest{Step: pb.BucketAdoptRequest_DEFAULT}); err != nil {
-			a.warn(ctx, "the adoption of buckets could not be finished; will try again", "error", err)
-			return false
-		}
+	if all.Wait() != nil || hasFailed {
+		return false
 	}
-	if failed == nil {
-		a.logger.Info("all buckets are adopted")
-	}
-	return failed == nil
+	a.logger.Info("all buckets are adopted")
+	return true
 }
 
-// postponesDefault reports whether CreatesRows must wait for a bucket that has failed. Gateways serve every implicit bucket
-// once it is set, whereas they recognize the other states. A bucket that only the trash of a former owner keeps from being
-// created can stay implicit.
-func postponesDefault(b state.OldBucket, err error) bool {
-	mayStay := !b.HasOldObjects && errors.Is(err, client.ErrPreconditionFailed)
-	return b.State == pb.BucketState_BUCKET_STATE_IMPLICIT && !mayStay
+// setCreatesRows ends the wait of new implicit buckets before any long copy begins. Gateways serve every implicit bucket
+// from then on, so it first takes the existing ones out of that state.
+func setCreatesRows(ctx context.Context, c *client.Client, buckets []state.OldBucket) error {
+	for _, b := range buckets {
+		if b.State != pb.BucketState_BUCKET_STATE_IMPLICIT {
+			continue
+		}
+		_, _, err := c.Adopt(ctx, &pb.BucketAdoptRequest{Bucket: b.Name, Step: pb.BucketAdoptRequest_FREEZE})
+		// A bucket that only the trash of a former owner keeps from being created can stay implicit.
+		mayStay := !b.HasOldObjects && errors.Is(err, client.ErrPreconditionFailed)
+		if err != nil && !mayStay && !errors.Is(err, client.ErrNoSuchBucket) {
+			return fmt.Errorf("bucket %s: %w", b.Name, err)
+		}
+	}
+	_, _, err := c.Adopt(ctx, &pb.BucketAdoptRequest{Step: pb.BucketAdoptRequest_DEFAULT})
+	return err
 }
 
 func (a adopter) adopt(ctx context.Context, c *client.Client, b state.OldBucket) error {

@@ -3,6 +3,7 @@ package apply
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -140,6 +141,11 @@ func (b wantedBucket) checkACL() error {
 func planBuckets(ctx context.Context, p *Plan, c *client.Client, buckets []wantedBucket) error {
 	for _, b := range buckets {
 		creation, settings, err := b.plan(ctx, c)
+		// A server must start all the same, because only an upgraded leader adopts the bucket.
+		if errors.Is(err, client.ErrNotAdopted) {
+			p.add(nil, Change{Kind: "bucket", Name: b.name, Refused: protocol.AsError(err).Detail})
+			continue
+		}
 		if err != nil {
 			return err
 		}

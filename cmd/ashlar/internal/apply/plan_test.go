@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/client/s3/s3test"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -197,4 +198,17 @@ func TestDiscardsNothing(t *testing.T) {
 	w.apply("buckets: {docs: {trash: 8d}, kept: }", "bucket docs: trash: 7d -> 8d", "bucket kept: create")
 	_, err := w.c.Stat(ctx, "kept", "a")
 	w.check(err)
+}
+
+// During a rolling upgrade, no leader adopts until the last server has started.
+func TestAServerStartsWhileABucketAwaitsItsAdoption(t *testing.T) {
+	tier.Need(t, tier.Full)
+	t.Parallel()
+	w := startWorld(t)
+	_, err := w.c.Put(t.Context(), s3.StateBucket, "bucket/old", strings.NewReader(""))
+	w.check(err)
+	r, err := w.parse("buckets: {old: {}, new: {}}").Ensure(t.Context(), w.c)
+	if err != nil || lines(r.Changes) != "bucket new: create" || !strings.Contains(lines(r.Skipped), "not adopted yet") {
+		t.Errorf("%+v, %v", r, err)
+	}
 }

@@ -18,10 +18,12 @@ func CheckMigrated(b client.Bucket) error {
 
 // CheckAttributesMigrated is CheckMigrated for the tags and the ACL of an object in b. b is zero if it is not known.
 func CheckAttributesMigrated(b client.Bucket, o client.Object) error {
-	isWaiting := b.State == client.BucketMarked || b.State == client.BucketAdopting
-	hasOnlyLabels := b.State == client.BucketImplicit && o.Labels != ""
-	if isWaiting || hasOnlyLabels {
+	switch {
+	case b.State == client.BucketMarked, b.State == client.BucketAdopting:
 		return errNotMigrated()
+	case b.State == client.BucketImplicit && o.Labels != "":
+		return protocol.Errorf(protocol.NotAdopted,
+			"the tags and the ACL that an S3 client has set are missing until the bucket is permanent: `ashlar bucket set %s --owner ashlar`", b.Name)
 	}
 	return nil
 }
