@@ -20,8 +20,7 @@
 //
 // S3 gateways never get a secret. A gateway presents a client's signature (Ticket). If the signature is valid and
 // recent, the gateway gets a ticket to act as the key, and the signing key for that day and region, with which it
-// verifies further SigV4 signatures. SigV2 has no derived keys, so a gateway presents every such signature. A program
-// with an operator's rights may also ask without a signature (Signing, Verify).
+// verifies further SigV4 signatures. SigV2 has no derived keys, so a gateway presents every such signature.
 //
 // # Imported keys
 //

@@ -27,6 +27,9 @@ func TestNamedCommandsExist(t *testing.T) {
 		if ext := filepath.Ext(path); d.IsDir() || ext != ".md" && ext != ".go" || strings.HasSuffix(path, "_test.go") {
 			return nil
 		}
+		if d.Name() == "CHANGELOG.md" { // It names the commands that are gone.
+			return nil
+		}
 		text, err := os.ReadFile(path)
 		if err != nil {
 			return err

@@ -42,7 +42,7 @@ func TestTheRecordsOfRelease07AreRead(t *testing.T) {
 	}
 }
 
-func TestRelease07ReadsTheRecordOfAServer(t *testing.T) {
+func TestTheRecordOfAServerKeepsItsFields(t *testing.T) {
 	memory, id := t.TempDir(), protocol.ID{1}
 	r := Record{Start: Start{Folders: []string{"/a"}, BasePort: 7400}, User: &disks.Owner{UID: 7, GID: 8}, Ending: Ending{Error: "why"}}
 	r.SaveServer(memory, id)
