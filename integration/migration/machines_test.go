@@ -89,9 +89,9 @@ func TestMachineWithALostDiskIsMigrated(t *testing.T) {
 	c := m.S3(first, first.Key())
 	load := server.NewLoad(t, c)
 	load.Write(c, 10)
-	wait.Until(t, "three voters", func() bool {
-		out, _ := m.Try("member", "list", "-o", "json")
-		return strings.Count(out, `"voter": true`)+strings.Count(out, `"voter":true`) == 3
+	wait.Until(t, "two voters beside the leader", func() bool {
+		out, _ := m.Try("status", "-o", "json")
+		return strings.Count(out, `"role": "voter"`) == 2
 	})
 	lost := m.DiskID("c")
 	m.Kill()
