@@ -130,22 +130,32 @@ func TestHoldsLeaveHalfOfTheBallast(t *testing.T) {
 }
 
 // An old store takes no deletes until it is migrated, so the migration must get their space.
-func TestAMigrationGetsTheBallast(t *testing.T) {
+func TestOnlyAMigrationGetsTheBallastOfDeletes(t *testing.T) {
 	t.Parallel()
-	_, m := newGroupOnDisk(t, "m0", "64M")
-	wait.Until(t, "there is ballast", func() bool {
-		info, err := os.Stat(ballastIn(m.dir).path)
-		return err == nil && uint64(info.Size()) == space{total: 64 << 20}.ballastSize()
-	})
-	m.fillDiskAtOnce(t, filepath.Join(m.dir, "..", "other"))
-	wait.Until(t, "it sees the full disk", func() bool {
-		free, _, _ := m.DiskRoom()
-		return free < 1<<19
-	})
-	announce := &record.Command{Body: &record.Command_PutMetaMember{PutMetaMember: &record.PutMetaMember{Member: &record.MetaMember{
-		Id: "m0", ClientAddress: "h:1", RaftAddress: "h:2", AdminAddress: "h:3", FeatureLevel: featurelevel.Floor,
-	}}}}
-	if _, err := m.Propose(testContext(t), announce); err != nil {
-		t.Errorf("an announcement on a full disk: %v", err)
+	for level, want := range map[uint32]protocol.Kind{featurelevel.Floor - 1: 0, featurelevel.Floor: protocol.Full} {
+		disk := t.TempDir()
+		mount(t, disk, "size=64M")
+		g := newGroup(t, 0, nil)
+		m := g.newMember("m0")
+		m.dir = filepath.Join(disk, "m0")
+		m.start()
+		if err := m.Bootstrap(testContext(t), g.cluster, &record.Settings{Redundancy: 3, Quorum: 2, FeatureLevel: level}); err != nil {
+			t.Fatal(err)
+		}
+		wait.Until(t, "there is ballast", func() bool {
+			info, err := os.Stat(ballastIn(m.dir).path)
+			return err == nil && uint64(info.Size()) == space{total: 64 << 20}.ballastSize()
+		})
+		m.fillDiskAtOnce(t, filepath.Join(disk, "other"))
+		wait.Until(t, "it sees the full disk", func() bool {
+			free, _, _ := m.DiskRoom()
+			return free < 1<<19
+		})
+		announce := &record.Command{Body: &record.Command_PutMetaMember{PutMetaMember: &record.PutMetaMember{Member: &record.MetaMember{
+			Id: "m0", ClientAddress: "h:1", RaftAddress: "h:2", AdminAddress: "h:3", FeatureLevel: featurelevel.Floor,
+		}}}}
+		if _, err := m.Propose(testContext(t), announce); protocol.KindOf(err) != want {
+			t.Errorf("an announcement on a full disk at level %d: %v", level, err)
+		}
 	}
 }

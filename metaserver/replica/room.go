@@ -10,8 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/internal/minio/movemark"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -389,18 +391,31 @@ func isMarkOfMove(cmd *record.Command) bool {
 // because it also ends the grace period. Such holds expire, and protocol.MaxHolds bounds their space.
 func isHoldOfRead(cmd *record.Command) bool { return cmd.GetHold().GetVersion() != nil }
 
-// isDeleting reports whether a client that deletes waits for a command. In an old store, it also waits for those of the
-// migration.
+// isDeleting reports whether a client that deletes waits for a command.
 func isDeleting(cmd *record.Command) bool {
 	switch cmd.GetBody().(type) {
 	case *record.Command_OpenSession, *record.Command_Delete, *record.Command_DeleteVersions, *record.Command_DeletePrefix,
 		*record.Command_AbortUpload, *record.Command_EmptyTrash, *record.Command_DeleteSnapshot, *record.Command_DeleteBucket:
 		return true
-	case *record.Command_PutMetaMember, *record.Command_CountUsage, *record.Command_PutSettings:
-		return true
 	default:
 		return isRecordOfMove(cmd)
 	}
+}
+
+// isStepOfMigration reports whether an old store needs the command before it takes deletes again.
+func (r *Replica) isStepOfMigration(cmd *record.Command) bool {
+	switch cmd.GetBody().(type) {
+	case *record.Command_PutMetaMember, *record.Command_RemoveMetaMember, *record.Command_CountUsage, *record.Command_PutSettings:
+	default:
+		return false
+	}
+	v, err := r.states.view()
+	if err != nil {
+		return false
+	}
+	defer func() { _ = v.Close() }()
+	row, err := state.ClusterRow(v)
+	return err == nil && featurelevel.NeedsMigration(row.GetSettings().GetFeatureLevel())
 }
 
 // checkRoom returns Full if the group has no space for a command, and Unavailable if only this member has none.
@@ -417,7 +432,7 @@ func (r *Replica) checkRoom(cmd *record.Command) error {
 		if r.findSpaceForHold(now.needed) {
 			return nil
 		}
-	case !isGrowing(cmd) && r.findWorkingSpace(now.needed && isDeleting(cmd)):
+	case !isGrowing(cmd) && r.findWorkingSpace(now.needed && (isDeleting(cmd) || r.isStepOfMigration(cmd))):
 		return nil
 	}
 	kind := protocol.Full
