@@ -228,7 +228,7 @@ func (b *farBed) listOperations() []timedOperation {
 			b.putPart("parts", upload, parts, content)
 		})},
 		// Its second commit may wait for Raft's call that tells the followers of the first.
-		{"S3: complete an upload", "bucket/get lookup bucket/get list list lookup commit delete", 10 + 1, 8, func() func() {
+		{"S3: complete an upload", "bucket/get lookup bucket/get list lookup commit delete", 10 + 1, 8, func() func() {
 			name := b.newName()
 			id := b.createUpload(name)
 			etag := b.putPart(name, id, 1, randomBytes(b.random, small))
