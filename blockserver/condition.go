@@ -6,6 +6,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
@@ -41,6 +42,9 @@ func (s *Server) checkConditions(ctx *fasthttp.RequestCtx, h protocol.Hash) erro
 	header := &ctx.Request.Header
 	if !isConditional(header) {
 		return nil
+	}
+	if err := s.checkPass(ctx, access.Read, h); err != nil {
+		return protocol.RefusedPass.Errorf("If-Match and If-None-Match reveal whether a block exists, so they need a pass to read it; leave them out")
 	}
 	_, err := s.store.Stat(h)
 	switch protocol.KindOf(err) {

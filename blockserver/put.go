@@ -176,14 +176,25 @@ func (s *Server) storeAndReply(ctx *fasthttp.RequestCtx, r store.PutRequest, bod
 		}
 	}
 	s.metrics.received.Add(float64(len(r.Body)))
+	shard := parity.ShardKind(ctx.Request.Header.Peek(protocol.HeaderShard))
+	// The version, size and form of a file that exists would tell a tenant that somebody else has stored the block.
+	hidesFile := s.checkPass(ctx, access.Read, protocol.Hash{}) != nil
+	if hidesFile {
+		r.Version, r.WithForm, shard = r.Version.Max(s.highestSeen()), false, ""
+	}
 	if r.WithForm {
 		s.noteStripes(rpc.Context(ctx))
 	}
 	writing := rpc.BeginSpan(ctx, trace.Disk)
-	claim, err := s.putWithChecksum(rpc.Context(ctx), r, parity.ShardKind(ctx.Request.Header.Peek(protocol.HeaderShard)))
+	claim, err := s.putWithChecksum(rpc.Context(ctx), r, shard)
 	writing.End()
 	if err != nil {
 		return err
+	}
+	if hidesFile && r.Zstd {
+		claim.StoredSize = uint32(len(r.Body))
+	} else if hidesFile {
+		claim.StoredSize = claim.PlainSize
 	}
 	header := &ctx.Response.Header
 	header.Set(protocol.HeaderVersion, claim.Version.String())

@@ -46,11 +46,24 @@ func (s *Server) touchBlocks(ctx context.Context, q *pb.TouchRequest) (*pb.Touch
 	default:
 		return nil, protocol.Errorf(protocol.Busy, "%d touch requests are in flight already; try again later", maxTouches)
 	}
-	results := s.touchAll(ctx, hashes, version)
+	results := s.touchAll(ctx, hashes, version, s.newTouchGuard(ctx, q, hashes))
 	if err := ctx.Err(); err != nil {
 		return nil, protocol.Errorf(protocol.Canceled, "touch: %w", err)
 	}
 	return s.touchResponse(string(q.GetPass()), hashes, results), nil
+}
+
+// newTouchGuard returns a function that reports whether the client may learn if block i of its request exists. It may
+// if it may read all blocks, or has had that one.
+func (s *Server) newTouchGuard(ctx context.Context, q *pb.TouchRequest, hashes []protocol.Hash) func(i int) bool {
+	writer, passes := string(q.GetPass()), q.GetBlockPasses()
+	if s.admit(ctx, writer, access.Read, protocol.Hash{}) == nil {
+		return func(int) bool { return true }
+	}
+	keys := s.keys.Load().node
+	return func(i int) bool {
+		return keys != nil && i < len(passes) && keys.HasHad(string(passes[i]), hashes[i], writer)
+	}
 }
 
 // unpackHashes splits hashes that are stored one after the other.
@@ -71,10 +84,14 @@ func unpackHashes(packed []byte) ([]protocol.Hash, error) {
 
 // touchAll touches every hash, at most touchSlots at once over all requests. It returns
 // when all are done, or after ctx is done.
-func (s *Server) touchAll(ctx context.Context, hashes []protocol.Hash, v protocol.Version) []touched {
+func (s *Server) touchAll(ctx context.Context, hashes []protocol.Hash, v protocol.Version, mayTouch func(i int) bool) []touched {
 	results := make([]touched, len(hashes))
 	var all sync.WaitGroup
 	for i, h := range hashes {
+		if !mayTouch(i) {
+			results[i].err = protocol.RefusedPass.Errorf("the client has no pass to block %s", h.Short())
+			continue
+		}
 		select {
 		case s.slots <- struct{}{}:
 		case <-ctx.Done():

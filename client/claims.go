@@ -60,18 +60,21 @@ func (p *put) renewClaims(ctx context.Context, pg *page, refused []protocol.Hash
 		c.fleet.RenewPass(ctx)
 	}
 	refused, need := p.selectUnclaimed(ctx, refused, again)
-	claims, err := c.fleet.Touch(ctx, refused, c.meta.HighestSeen(), need)
+	var refs []blocks.Ref
+	for _, h := range refused {
+		b := pg.firstOf[h]
+		if b == nil {
+			return protocol.Errorf(protocol.Internal, "the metaservers refused block %s, which this request did not name", h)
+		}
+		refs = append(refs, blocks.Ref{Hash: h, Pass: b.pass})
+	}
+	claims, err := c.fleet.Touch(ctx, refs, c.meta.HighestSeen(), need)
 	if err != nil {
 		return err
 	}
 	isQuorum, err := c.fleet.QuorumTest(ctx, need)
 	if err != nil {
 		return err
-	}
-	for _, h := range refused {
-		if pg.firstOf[h] == nil {
-			return protocol.Errorf(protocol.Internal, "the metaservers refused block %s, which this request did not name", h)
-		}
 	}
 	uploads, ctx := errgroup.WithContext(ctx)
 	uploads.SetLimit(c.blocksAtOnce())
@@ -188,7 +191,7 @@ func (p *put) reloadBlock(ctx context.Context, b *block, touched []protocol.Clai
 		c.cfg.Logger.Debug("could not compute a block from its refused stripe", "block", b.hash.Short(), "err", err)
 	}
 	for round := 1; ; round++ {
-		found, err := c.fleet.TouchWithRetries(ctx, b.hash, c.meta.HighestSeen(), need)
+		found, err := c.fleet.TouchWithRetries(ctx, blocks.Ref{Hash: b.hash, Pass: b.pass}, c.meta.HighestSeen(), need)
 		if err != nil {
 			return nil, err
 		}

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -258,6 +259,41 @@ func TestPassAfterRestart(t *testing.T) {
 		if err := c.RestartMetaserver(t.Context(), i); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// TestTenantsStreamOutlastsRestarts: the restarts void the acknowledgements of blocks that cannot be read again. So the
+// client must show its passes to get new ones.
+func TestTenantsStreamOutlastsRestarts(t *testing.T) {
+	tier.Need(t, tier.CI)
+	a := trusttest.New(t)
+	c := startProtected(t, a)
+	made, err := admin.New(openTLS(t, c, a.Issue(trust.Admin))).CreateKey(t.Context(), &pb.KeyCreateRequest{
+		Grants: []*pb.Grant{{Verbs: uint32(access.Write), Bucket: "docs"}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	limited, err := openWithKey(t, c, a.Issue(trust.Client), parseKey(t, made.GetKey().GetId(), made.GetSecret()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const blockSize = 64 << 10
+	var stored atomic.Int64
+	stream, feed := io.Pipe()
+	go func() {
+		_, err := io.WriteString(feed, randomText(7, 8*blockSize))
+		if !wait.For(func() bool { return stored.Load() >= 4*blockSize }) {
+			err = errors.New("the first blocks are not stored")
+		}
+		for i := range c.BlockEndpoints() {
+			err = errors.Join(err, c.KillBlockserver(i))
+			err = errors.Join(err, c.RestartBlockserver(t.Context(), i))
+		}
+		feed.CloseWithError(err)
+	}()
+	if _, err := limited.Put(t.Context(), "docs", "stream", stream, client.WithBlockSize(blockSize), client.WithProgress(stored.Store)); err != nil {
+		t.Fatal(err)
 	}
 }
 

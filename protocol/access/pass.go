@@ -144,6 +144,15 @@ func (k *NodeKeys) Admit(pass string, verb Verbs, h protocol.Hash, now time.Time
 	return nil
 }
 
+// HasHad is BlockKeys.HasHad for the holder of the token writer, which Admit has verified.
+func (k *NodeKeys) HasHad(pass string, h protocol.Hash, writer string) bool {
+	sender, _, _ := readPass(writer, protocol.Hash{})
+	p, period, ok := readPass(pass, h)
+	key := k.keyOf(k.sent.Pass, period)
+	return ok && key != nil && p.Holder == sender.Holder && p.Verbs&Read != 0 &&
+		hmac.Equal([]byte(pass), []byte(writePass(key, period, k.cluster, p)))
+}
+
 // GiveBack issues a read token for block h to the client that has just uploaded it. pass is the client's write token,
 // already verified by Admit. The result is empty if the client may read every block.
 func (k *NodeKeys) GiveBack(pass string, h protocol.Hash, now time.Time) string {

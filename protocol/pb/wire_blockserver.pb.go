@@ -430,7 +430,9 @@ type TouchRequest struct {
 	Hashes  []byte                 `protobuf:"bytes,1,opt,name=hashes,proto3" json:"hashes,omitempty"`
 	Version *Version               `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
 	// The client's pass to write blocks.
-	Pass          []byte `protobuf:"bytes,3,opt,name=pass,proto3" json:"pass,omitempty"`
+	Pass []byte `protobuf:"bytes,3,opt,name=pass,proto3" json:"pass,omitempty"`
+	// If that pass may not read all blocks: the client's pass to each block, in the order of the hashes.
+	BlockPasses   [][]byte `protobuf:"bytes,4,rep,name=block_passes,json=blockPasses,proto3" json:"block_passes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -482,6 +484,13 @@ func (x *TouchRequest) GetVersion() *Version {
 func (x *TouchRequest) GetPass() []byte {
 	if x != nil {
 		return x.Pass
+	}
+	return nil
+}
+
+func (x *TouchRequest) GetBlockPasses() [][]byte {
+	if x != nil {
+		return x.BlockPasses
 	}
 	return nil
 }
@@ -1893,11 +1902,12 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\x04pass\x18\n" +
 	" \x01(\fR\x04pass\x12\x12\n" +
 	"\x04form\x18d \x01(\fR\x04form\x12\x1b\n" +
-	"\bchecksum\x18\xd0\x05 \x01(\fR\bchecksum\"h\n" +
+	"\bchecksum\x18\xd0\x05 \x01(\fR\bchecksum\"\x8b\x01\n" +
 	"\fTouchRequest\x12\x16\n" +
 	"\x06hashes\x18\x01 \x01(\fR\x06hashes\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x12\n" +
-	"\x04pass\x18\x03 \x01(\fR\x04pass\"\x84\x01\n" +
+	"\x04pass\x18\x03 \x01(\fR\x04pass\x12!\n" +
+	"\fblock_passes\x18\x04 \x03(\fR\vblockPasses\"\x84\x01\n" +
 	"\vTouchAnswer\x12\"\n" +
 	"\x04acks\x18\x01 \x03(\v2\x0e.ashlar.v1.AckR\x04acks\x12\x16\n" +
 	"\x06absent\x18\x02 \x01(\fR\x06absent\x12\x16\n" +

@@ -236,6 +236,15 @@ func (m *TouchRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.BlockPasses) > 0 {
+		for iNdEx := len(m.BlockPasses) - 1; iNdEx >= 0; iNdEx-- {
+			i -= len(m.BlockPasses[iNdEx])
+			copy(dAtA[i:], m.BlockPasses[iNdEx])
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.BlockPasses[iNdEx])))
+			i--
+			dAtA[i] = 0x22
+		}
+	}
 	if len(m.Pass) > 0 {
 		i -= len(m.Pass)
 		copy(dAtA[i:], m.Pass)
@@ -1623,6 +1632,12 @@ func (m *TouchRequest) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if len(m.BlockPasses) > 0 {
+		for _, b := range m.BlockPasses {
+			l = len(b)
+			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2770,6 +2785,38 @@ func (m *TouchRequest) UnmarshalVT(dAtA []byte) error {
 			if m.Pass == nil {
 				m.Pass = []byte{}
 			}
+			iNdEx = postIndex
+		case 4:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BlockPasses", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.BlockPasses = append(m.BlockPasses, make([]byte, postIndex-iNdEx))
+			copy(m.BlockPasses[len(m.BlockPasses)-1], dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
 		default:
 			iNdEx = preIndex

@@ -21,19 +21,21 @@ func (f *Fleet) sendTouchBatch(ctx context.Context, bucket string, batch []*quer
 		return
 	}
 	need := f.Need(ctx, bucket).withDefaults(l)
-	hashes := make([]protocol.Hash, len(batch))
+	refs := make([]Ref, len(batch))
 	var u protocol.Version
 	for i, q := range batch {
-		hashes[i], u = q.hash, u.Max(q.version)
+		refs[i].Hash = q.hash
+		u = u.Max(q.version)
 	}
-	slices.SortFunc(hashes, protocol.Hash.Compare)
+	slices.SortFunc(refs, func(a, b Ref) int { return a.Hash.Compare(b.Hash) })
+	refs = slices.CompactFunc(refs, func(a, b Ref) bool { return a.Hash == b.Hash })
 	responding := func(h protocol.Hash) []protocol.NodeID {
 		return slices.DeleteFunc(l.preferredNodes(h, need.Redundancy), func(n protocol.NodeID) bool {
 			return f.roster.hangs(n) || l.nodeState(n) == pb.NodeState_NODE_STATE_DOWN
 		})
 	}
 	claims := map[protocol.Hash][]protocol.Claim{}
-	f.touchAt(ctx, l, responding, slices.Compact(hashes), u, claims)
+	f.touchAt(ctx, l, responding, refs, u, claims)
 	for _, q := range batch {
 		if found := claims[q.hash]; len(found) >= max(need.Awaited, 1) && l.isQuorum(claimants(found), need.Quorum) {
 			q.response = slices.Clone(found)

@@ -14,8 +14,8 @@ import (
 
 // Touch asks the nodes that may store the blocks to verify their copies and stamp them with metadata version u, as a
 // new upload would. It returns their write acknowledgements. It asks the preferred nodes first, then all others for
-// blocks that still lack a quorum. Nodes that do not respond are skipped.
-func (f *Fleet) Touch(ctx context.Context, hashes []protocol.Hash, u protocol.Version, need Need) (map[protocol.Hash][]protocol.Claim, error) {
+// blocks that still lack a quorum. Nodes that do not respond are skipped. It uses the Hash and the Pass of each block.
+func (f *Fleet) Touch(ctx context.Context, refs []Ref, u protocol.Version, need Need) (map[protocol.Hash][]protocol.Claim, error) {
 	l, err := f.currentLayout(ctx, true)
 	if err != nil {
 		return nil, err
@@ -23,8 +23,8 @@ func (f *Fleet) Touch(ctx context.Context, hashes []protocol.Hash, u protocol.Ve
 	quorum := need.withDefaults(l).Quorum
 	claims := map[protocol.Hash][]protocol.Claim{}
 	preferred := func(h protocol.Hash) []protocol.NodeID { return l.preferredNodes(h, need.Redundancy) }
-	f.touchAt(ctx, l, preferred, hashes, u, claims)
-	short := slices.DeleteFunc(slices.Clone(hashes), func(h protocol.Hash) bool { return l.isQuorum(claimants(claims[h]), quorum) })
+	f.touchAt(ctx, l, preferred, refs, u, claims)
+	short := slices.DeleteFunc(slices.Clone(refs), func(r Ref) bool { return l.isQuorum(claimants(claims[r.Hash]), quorum) })
 	if len(short) > 0 {
 		others := func(h protocol.Hash) []protocol.NodeID {
 			return slices.DeleteFunc(l.otherNodes(h, preferred(h)), func(n protocol.NodeID) bool { return l.nodeState(n) == pb.NodeState_NODE_STATE_DOWN })
@@ -32,19 +32,19 @@ func (f *Fleet) Touch(ctx context.Context, hashes []protocol.Hash, u protocol.Ve
 		f.touchAt(ctx, l, others, short, u, claims)
 	}
 	if ctx.Err() != nil {
-		return nil, protocol.Errorf(protocol.Canceled, "touching %d blocks: %w", len(hashes), context.Cause(ctx))
+		return nil, protocol.Errorf(protocol.Canceled, "touching %d blocks: %w", len(refs), context.Cause(ctx))
 	}
 	return claims, nil
 }
 
 // TouchWithRetries repeats Touch for one block until a node acknowledges having it, with as many retries as Store. If
 // no node does, it returns no acknowledgements and no error.
-func (f *Fleet) TouchWithRetries(ctx context.Context, h protocol.Hash, u protocol.Version, need Need) ([]protocol.Claim, error) {
+func (f *Fleet) TouchWithRetries(ctx context.Context, ref Ref, u protocol.Version, need Need) ([]protocol.Claim, error) {
 	for round := 1; round < maxRounds; round++ {
 		roundBackoff.Wait(ctx, round)
-		claims, err := f.Touch(ctx, []protocol.Hash{h}, u, need)
-		if err != nil || len(claims[h]) > 0 {
-			return claims[h], err
+		claims, err := f.Touch(ctx, []Ref{ref}, u, need)
+		if err != nil || len(claims[ref.Hash]) > 0 {
+			return claims[ref.Hash], err
 		}
 	}
 	return nil, nil
@@ -53,12 +53,12 @@ func (f *Fleet) TouchWithRetries(ctx context.Context, h protocol.Hash, u protoco
 // touchAt asks nodes in parallel to verify and acknowledge their copies of the blocks. where returns the nodes to ask
 // for each hash. The acknowledgements are added to claims.
 func (f *Fleet) touchAt(
-	ctx context.Context, l *layout, where func(protocol.Hash) []protocol.NodeID, hashes []protocol.Hash, u protocol.Version, claims map[protocol.Hash][]protocol.Claim,
+	ctx context.Context, l *layout, where func(protocol.Hash) []protocol.NodeID, refs []Ref, u protocol.Version, claims map[protocol.Hash][]protocol.Claim,
 ) {
-	byNode := map[protocol.NodeID][]protocol.Hash{}
-	for _, h := range hashes {
-		for _, n := range where(h) {
-			byNode[n] = append(byNode[n], h)
+	byNode := map[protocol.NodeID][]Ref{}
+	for _, ref := range refs {
+		for _, n := range where(ref.Hash) {
+			byNode[n] = append(byNode[n], ref)
 		}
 	}
 	var mu sync.Mutex
@@ -82,10 +82,11 @@ func (f *Fleet) touchAt(
 	wg.Wait()
 }
 
-func (f *Fleet) touchOne(ctx context.Context, l *layout, n protocol.NodeID, batch []protocol.Hash, u protocol.Version) ([]protocol.Claim, error) {
+func (f *Fleet) touchOne(ctx context.Context, l *layout, n protocol.NodeID, batch []Ref, u protocol.Version) ([]protocol.Claim, error) {
 	q := &pb.TouchRequest{Version: pbversion.To(u), Pass: l.response.GetPass()}
-	for _, h := range batch {
-		q.Hashes = append(q.Hashes, h[:]...)
+	for _, ref := range batch {
+		q.Hashes = append(q.Hashes, ref.Hash[:]...)
+		q.BlockPasses = append(q.BlockPasses, []byte(ref.Pass))
 	}
 	body, err := q.MarshalVT()
 	if err != nil {
@@ -110,11 +111,11 @@ func (f *Fleet) touchOne(ctx context.Context, l *layout, n protocol.NodeID, batc
 }
 
 // touchClaims converts the acknowledgements in a. Each must name a hash of batch.
-func touchClaims(a *pb.TouchAnswer, n protocol.NodeID, batch []protocol.Hash) ([]protocol.Claim, error) {
+func touchClaims(a *pb.TouchAnswer, n protocol.NodeID, batch []Ref) ([]protocol.Claim, error) {
 	var out []protocol.Claim
 	for _, ack := range a.GetAcks() {
 		h, err := protocol.HashFromBytes(ack.GetHash())
-		if err != nil || !slices.Contains(batch, h) {
+		if err != nil || !slices.ContainsFunc(batch, func(r Ref) bool { return r.Hash == h }) {
 			return nil, protocol.Errorf(protocol.Internal, "node %d acknowledged a block that the touch did not name", n)
 		}
 		c, err := claimFromWire(ack, h, n)
