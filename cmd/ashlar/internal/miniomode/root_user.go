@@ -17,6 +17,8 @@ import (
 // rootName is the name given to the root user's access key, by which the server finds that key on later starts.
 const rootName = "root user (MINIO_ROOT_USER)"
 
+var rootVariables = []string{"MINIO_ROOT_PASSWORD", "MINIO_SECRET_KEY", "MINIO_ROOT_USER", "MINIO_ACCESS_KEY"}
+
 type rootUser struct {
 	id, secret string
 	// isDefault means that no variable has set the secret.
@@ -31,14 +33,14 @@ func (s *Start) readRootUser(line CommandLine, v *variables) error {
 	} else if (id == "") != (secret == "") {
 		return refuse("set both MINIO_ROOT_USER and MINIO_ROOT_PASSWORD, or neither; the Docker secrets access_key and secret_key count as these")
 	}
-	switch {
+	switch empty := slices.IndexFunc(rootVariables, func(name string) bool { return v.empty[name] }); {
 	case secret != "":
 	case v.envFile != "" && !v.envFileHasValues:
 		return refuse("MINIO_CONFIG_ENV_FILE: %s is empty or sets no MINIO_* variable, so root would get MinIO's well-known default credentials; set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD in it", v.envFile)
+	case empty >= 0:
+		return refuse("%s is set but empty, so root would get MinIO's well-known default credentials; check the environment file that should fill it", rootVariables[empty])
 	case v.envFile != "":
 		s.warn("MINIO_CONFIG_ENV_FILE: %s sets no MINIO_ROOT_PASSWORD, so the default credentials apply", v.envFile)
-	case v.empty["MINIO_ROOT_PASSWORD"] || v.empty["MINIO_SECRET_KEY"]:
-		s.warn("the variable with root's password is set but empty, so the default credentials apply; check the environment file that should fill it")
 	}
 	if v.passwordWithComment != "" {
 		s.warn("MINIO_CONFIG_ENV_FILE: the # in %s and the text after it are part of the password, as in MinIO; if they are a comment, put the password in quotes",
