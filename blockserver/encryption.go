@@ -2,6 +2,7 @@ package blockserver
 
 import (
 	"path/filepath"
+	"slices"
 
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/internal/security/atrest"
@@ -61,6 +62,16 @@ func (s *Server) refusePlainDisks() error {
 		}
 	}
 	return nil
+}
+
+// refuseUnusedRootKey returns an error if the node has a root key, but no encrypted disk. A missing disk may be one.
+func (s *Server) refuseUnusedRootKey() error {
+	disks := s.store.Disks()
+	isProtected := func(d store.DiskState) bool { return s.encryptionOf(d) != nil }
+	if s.cfg.Keys.Root == nil || slices.ContainsFunc(disks, isProtected) || len(s.store.MissingDisks()) > 0 {
+		return nil
+	}
+	return atrest.RefusePlain(disks[0].Path, "let a blockserver with the root key and empty folders join")
 }
 
 // explainRefusal names the folder if the metaservers refuse the node because it is unencrypted. Otherwise it returns

@@ -63,6 +63,9 @@ func TestNodeAnnouncesItsWeakestDisk(t *testing.T) {
 	const plain, encrypted, declared = pb.EncryptionState_ENCRYPTION_STATE_PLAIN, pb.EncryptionState_ENCRYPTION_STATE_ENCRYPTED, pb.EncryptionState_ENCRYPTION_STATE_DECLARED
 	expect(plain, plain)
 	withRootKey(&cfg)
+	if _, err := Start(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "would not be encrypted") {
+		t.Fatalf("with a root key and only a plain disk: %v", err)
+	}
 	cfg.Data = append([]store.Dir{{Path: t.TempDir()}}, cfg.Data...)
 	expect(plain, encrypted, plain)
 	cfg.DisksAreEncrypted = true

@@ -155,7 +155,11 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		return nil, errors.Join(err, ln.Close())
 	}
 	s.logRotation()
-	if err = s.openJoined(ctx, issued); err == nil {
+	err = s.refuseUnusedRootKey()
+	if err == nil {
+		err = s.openJoined(ctx, issued)
+	}
+	if err == nil {
 		err = s.cfg.trust.CheckID(s.store.Identity().String())
 	}
 	if err != nil {

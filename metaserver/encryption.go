@@ -56,7 +56,7 @@ func (cfg *Config) unlock(ctx context.Context) error {
 	case cfg.DisksAreEncrypted:
 		cfg.encryption = pb.EncryptionState_ENCRYPTION_STATE_DECLARED
 	case cfg.Keys.Root != nil:
-		cfg.Logger.Warn("this folder was made without a root key and stays unencrypted; replace this metaserver by one on an empty folder", "folder", cfg.Dir)
+		return atrest.RefusePlain(cfg.Dir, "let a metaserver with the root key and an empty folder join")
 	}
 	return nil
 }

@@ -313,6 +313,9 @@ func TestMetaserversConvert(t *testing.T) {
 		t.Fatalf("with a plain member: %v", err)
 	}
 	g.stop(0)
+	withKey := g.configs[0]
+	withKey.Keys = newRootKeys()
+	refuseStart(t, withKey, "would not be encrypted")
 	g.configs[0].DisksAreEncrypted = true
 	g.start(0)
 	wait.Until(t, "encryption is required", func() bool {

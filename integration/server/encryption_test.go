@@ -360,6 +360,7 @@ func TestConvertOneDisk(t *testing.T) {
 	load.Write(s3, 8)
 	makeRecoveryKey(m)
 	m.Stop()
+	expect(t, m.Refused("old", "--root-key-file", key), "would not be encrypted", "ashlar cluster encrypt")
 	m.Start("old", "new", "--root-key-file", key)
 	if done, err := convert(m); err != nil || len(done.Erase) != 1 {
 		t.Fatalf("%+v, %v", done, err)

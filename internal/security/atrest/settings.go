@@ -80,3 +80,11 @@ func (s Settings) Load(ctx context.Context, log *slog.Logger) (keys Keys, err er
 	}
 	return keys, nil
 }
+
+// RefusePlain returns the error of a server that has a root key and only unencrypted folders, such as the one at path.
+// It would store new data in plain text. addFolder is the step that gives the cluster an encrypted folder.
+func RefusePlain(path, addFolder string) error {
+	return protocol.Errorf(protocol.InvalidArgument,
+		"a root key was given, but %s was created without one, so new data would not be encrypted; to convert the store, %s, and run `ashlar cluster encrypt`; until then, start this server without the key",
+		protocol.Quote(path), addFolder)
+}

@@ -72,6 +72,22 @@ func (s *Set) checkRootKeyPlace(fresh []Folder) error {
 	return s.cfg.Keys.Root.CheckApart(apart...)
 }
 
+// refuseUnusedRootKey returns an error if the machine has a root key, but neither has nor gets an encrypted data disk.
+// A missing disk may be one.
+func (s *Set) refuseUnusedRootKey(fresh []Folder) error {
+	data := slices.DeleteFunc(slices.Clone(s.All()), func(d *Disk) bool { return d.MetadataOnly })
+	if s.cfg.Keys.Root == nil || len(data) == 0 {
+		return nil
+	}
+	hasOne := slices.ContainsFunc(data, func(d *Disk) bool { return !s.IsPlain(d) })
+	getsOne := slices.ContainsFunc(fresh, func(f Folder) bool { return !f.MetadataOnly })
+	missesOne := slices.ContainsFunc(s.Missing(), func(e Entry) bool { return !e.MetadataOnly && !e.Replaced })
+	if hasOne || getsOne || missesOne {
+		return nil
+	}
+	return atrest.RefusePlain(data[0].Path, "name an empty folder beside it")
+}
+
 // updateKeyFiles repairs damaged key files. Failures are only logged, because a full disk must not stop the machine.
 func (s *Set) updateKeyFiles() {
 	for _, d := range s.All() {

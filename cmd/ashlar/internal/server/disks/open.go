@@ -150,7 +150,11 @@ func (s *Set) useKnown(p Plan, locked map[string]*Disk) error {
 // Prepare makes the changes of a start that all checks have accepted: it rotates the root key, repairs key files, and
 // turns the plan's fresh folders into disks. The caller must call Rewrite afterwards.
 func (s *Set) Prepare(p Plan) error {
-	err := s.checkRootKeyPlace(p.fresh)
+	err := s.refuseUnusedRootKey(p.fresh)
+	if err != nil {
+		return err
+	}
+	err = s.checkRootKeyPlace(p.fresh)
 	if err != nil {
 		return err
 	}
