@@ -31,9 +31,9 @@ const authorityFile = "ashlar-authority.pem"
 
 // startOwnGroup starts a metaserver with an authority of its own on loopback, and returns the settings
 // of a second one that has a token.
-func startOwnGroup(t *testing.T) (g *group, second metaserver.Config, kept []byte) {
+func startOwnGroup(t *testing.T, changes ...func(*metaserver.Config)) (g *group, second metaserver.Config, kept []byte) {
 	t.Helper()
-	g, invitation := startInviting(t, false)
+	g, invitation := startInviting(t, false, changes...)
 	kept, err := os.ReadFile(filepath.Join(g.configs[0].Dir, authorityFile))
 	if err != nil {
 		t.Fatal(err)

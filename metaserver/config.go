@@ -37,7 +37,7 @@ type Config struct {
 	// Dir is the data folder.
 	Dir string
 	// Keys open an encrypted folder. With a root key, a new folder is encrypted, and a new cluster requires encryption. That
-	// needs TLS, so such a cluster makes its own certificate authority unless TLS names files. An unencrypted folder stays unencrypted.
+	// needs TLS, so such a cluster makes its own certificate authority unless TLS names files. An unencrypted folder is refused.
 	Keys atrest.Keys
 	// DisksAreEncrypted declares that the system encrypts the disk of an unencrypted folder, as LUKS or ZFS do.
 	DisksAreEncrypted bool
@@ -130,6 +130,7 @@ type Config struct {
 	TLS      trust.Files
 	Insecure bool
 	// RequireKeys rejects clients without an access key (package access). It requires that all connections use TLS.
+	// A server that bootstraps such a cluster sets it, unless NoRequireKeys is set.
 	RequireKeys bool
 	// MinIOAccess applies MinIO's rules of access to all requests. Above all, ACLs then allow nothing.
 	MinIOAccess bool

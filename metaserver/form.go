@@ -125,10 +125,14 @@ func (s *Server) bootstrap(ctx context.Context) error {
 	if err == nil && s.cfg.AutoQuorum {
 		err = s.makeAutomatic(ctx)
 	}
-	if err != nil {
-		return err
+	if err == nil {
+		err = s.setFirstBlockSize(ctx)
 	}
-	return s.setFirstBlockSize(ctx)
+	if err == nil && s.cfg.RequireKeys {
+		// The log must have the rule before the founding counts as done, because no later start sets it by default.
+		err = s.recordOwnAddresses(ctx)
+	}
+	return err
 }
 
 // setFirstBlockSize sets the default block size of a new cluster, and is idempotent. It must run after makeAutomatic,

@@ -29,8 +29,6 @@ type Invitation struct {
 	RecoveryKey string
 	// LacksRecoveryKey is set if the cluster needs a new recovery key, and Config.NoRecoveryKey prevented it.
 	LacksRecoveryKey bool
-	// AccessRules are those that the other metaservers should be started with.
-	AccessRules *pb.AccessRules
 }
 
 // invite makes the tokens when the cluster is ready, and passes them to Config.Invite.
@@ -68,9 +66,6 @@ func (s *Server) invite(ctx context.Context) {
 	}
 	if err = s.makeRecoveryKey(ctx, &i); err != nil {
 		s.cfg.Logger.Warn("no recovery key was made, so backups have no secrets; `ashlar cluster recovery-key` makes one", "error", err)
-	}
-	if i.AccessRules, err = s.api.AccessRules(ctx); err != nil {
-		return // The server is closing.
 	}
 	s.cfg.Invite(i)
 }

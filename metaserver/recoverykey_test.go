@@ -24,12 +24,15 @@ import (
 )
 
 // startInviting starts a metaserver with an authority of its own, and returns its invitation.
-func startInviting(t *testing.T, noRecoveryKey bool) (*group, metaserver.Invitation) {
+func startInviting(t *testing.T, noRecoveryKey bool, changes ...func(*metaserver.Config)) (*group, metaserver.Invitation) {
 	t.Helper()
 	invited := make(chan metaserver.Invitation, 1)
 	g := startGroup(t, 1, func(c *metaserver.Config) {
 		servers.WriteAuthority(t, c.Dir)
 		c.Invite, c.NoRecoveryKey = func(i metaserver.Invitation) { invited <- i }, noRecoveryKey
+		for _, change := range changes {
+			change(c)
+		}
 	})
 	return g, awaitInvitation(t, invited)
 }

@@ -168,6 +168,9 @@ func (s *Server) identify(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	if s.beginsWithKeys() {
+		s.cfg.RequireKeys = true
+	}
 	s.secrets = &credentials.Secrets{Folder: s.cfg.secretsFolder(), Server: s.ID(), TLS: s.cfg.trust != nil, Logger: s.cfg.Logger}
 	if err := credentials.SaveSecretsKey(s.cfg.secretsFolder(), s.cfg.restored, s.authority != nil); err != nil {
 		return err

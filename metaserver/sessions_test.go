@@ -29,7 +29,7 @@ func TestUsedSessionsStopNobody(t *testing.T) {
 // operator can.
 func TestSessionOfAnotherClient(t *testing.T) {
 	t.Parallel()
-	g, _, kept := startOwnGroup(t)
+	g, _, kept := startOwnGroup(t, withoutKeys)
 	g.client.Close()
 	as := func(role trust.Roles) *rpc.Client {
 		c := rpc.NewClient(rpc.ClientConfig{Timeout: generous, Trust: issueAs(t, kept, role), Servers: trust.Meta})

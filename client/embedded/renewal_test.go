@@ -29,7 +29,7 @@ func startOwnAuthority(t *testing.T) (*metaserver.Server, *authority.Authority) 
 	t.Helper()
 	dir := t.TempDir()
 	a := servers.WriteAuthority(t, dir)
-	s := servers.StartMeta(t, metaserver.Config{Dir: dir, Bootstrap: true})
+	s := servers.StartMeta(t, metaserver.Config{Dir: dir, Bootstrap: true, NoRequireKeys: true})
 	t.Cleanup(func() { servers.Close(t, s) })
 	return s, a
 }

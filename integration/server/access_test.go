@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/wait"
@@ -22,12 +21,12 @@ type accessBed struct {
 	operator, program *Machine
 }
 
-// newAccessBed starts the first metaserver with --require-keys.
+// newAccessBed starts the first metaserver with its fewest flags, so its cluster requires keys.
 func newAccessBed(t *testing.T) *accessBed {
 	all := newMachines(t, "one", "two", "three", "operator", "program")
 	t.Parallel()
 	b := &accessBed{t, all[0], all[1], all[2], all[3], all[4]}
-	b.start(b.one, "--bootstrap", "--require-keys")
+	b.start(b.one, "--bootstrap")
 	awaitPrinted(b.one, "", "login", b.one.Address+":7430", "--dir", "meta")
 	b.operator.Run("login", b.one.Address+":7430", "--token", createToken(b.one, "admin"))
 	b.program.Run("login", b.one.Address+":7430", "--role", "client", "--token", createToken(b.one, "client"))
@@ -86,8 +85,7 @@ func (b *accessBed) wipe(m *Machine) {
 
 func TestKeysStayRequiredWithoutTheFlag(t *testing.T) {
 	b := newAccessBed(t)
-	wait.Until(t, "the invitation", func() bool { return strings.Contains(b.one.Output(), "ashlar login") })
-	expect(t, b.one.Output(), "ashlar metaserver --dir DIR --listen HOST --require-keys --join")
+	b.expectClosed(b.one)
 
 	expect(t, b.two.RefusedRole("metaserver", slices.Concat([]string{"--dir", "meta", "--listen", b.two.Address, "--insecure"}, b.joinFlags(b.one))...),
 		"start without --insecure")
@@ -99,7 +97,7 @@ func TestKeysStayRequiredWithoutTheFlag(t *testing.T) {
 	b.elect(b.two)
 	b.expectClosed(b.two)
 
-	t.Log("the only one with the flag is replaced, and the others restart")
+	t.Log("the founder is replaced, and the others restart")
 	flags := b.joinFlags(b.two)
 	b.wipe(b.one)
 	b.start(b.one, flags...)
@@ -130,7 +128,7 @@ func TestKeysStayRequiredWithoutTheFlag(t *testing.T) {
 	expect(t, b.operator.Run("audit"), "keys_required from 1 to 0")
 }
 
-// Replacing the only metaserver that has the flag is no decision to end the rule. Restarting the others is one.
+// Replacing the only metaserver that asks for keys is no decision to end the rule. Restarting the others is one.
 func TestOnlyAStartEndsARule(t *testing.T) {
 	b := newAccessBed(t)
 	for _, m := range []*Machine{b.two, b.three} {
@@ -141,7 +139,7 @@ func TestOnlyAStartEndsARule(t *testing.T) {
 	b.elect(b.two)
 	removal, err := b.operator.Command("member", "remove", b.one.Address+":7400", "--accept-risk").CombinedOutput()
 	must(t, err)
-	expect(t, string(removal), "ashlar metaserver --require-keys --join")
+	expect(t, string(removal), "ashlar metaserver --join")
 	b.expectClosed(b.two)
 	b.start(b.three, "--require-keys=false")
 	b.program.AwaitSuccess(append([]string{"ls"}, flagsToAsk(b.program, b.two)...)...)

@@ -63,7 +63,7 @@ func (j *judge) judgeQuorum() {
 		}
 	}
 	const what = "if one more metaserver fails, nothing can be written: %d of %d respond, and the quorum is %d"
-	join := nameRoleLine(advice.Join(slices.Concat([]string{"metaserver"}, advice.AccessFlags(j.Status.GetAccessRules()), []string{"--join"})...))
+	join := nameRoleLine("metaserver --join")
 	switch needed := voters/2 + 1; {
 	case responding != needed:
 	case responding < voters:

@@ -109,7 +109,8 @@ func (s *Spawned) secure() (ofMeta, ofBlock []string, err error) {
 	flags := func(f trust.Files) []string {
 		return []string{"--tls-cert", f.Cert, "--tls-key", f.Key, "--tls-ca", f.CA}
 	}
-	return flags(files[trust.Meta]), flags(files[trust.Block]), nil
+	// Only the benchmark has a client certificate, and it makes no access key.
+	return append(flags(files[trust.Meta]), "--require-keys=false"), flags(files[trust.Block]), nil
 }
 
 // issue writes a certificate with its key and CA to one file in dir.

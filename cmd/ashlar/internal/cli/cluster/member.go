@@ -12,7 +12,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -171,9 +170,8 @@ func removeMember(ctx context.Context, a *app.App, c *client.Client, name string
 	case m.Machine != "":
 		a.Screen.Notef("the leader now chooses the voters among the machines that are left; `ashlar member list` shows them")
 	default:
-		status, _ := c.Status(ctx) // The member is removed, so a failure here only shortens the note.
-		a.Screen.Notef("with %s, the cluster loses its quorum as soon as one stops; start another with `ashlar service metaserver %s`, or without systemd `ashlar metaserver %[2]s`",
-			text.Count(uint64(resp.GetVoters()), "voter"), advice.Join(append(advice.AccessFlags(status.GetAccessRules()), "--join")...))
+		a.Screen.Notef("with %s, the cluster loses its quorum as soon as one stops; start another with `ashlar service metaserver --join`, or without systemd `ashlar metaserver --join`",
+			text.Count(uint64(resp.GetVoters()), "voter"))
 	}
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
-	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/metaserver"
 )
 
@@ -33,10 +32,6 @@ func (i invitation) describe(style lineStyle) string {
 	if i.IsEncrypted {
 		rootKey = " --root-key-file " + style.rootKeyFile
 	}
-	metaFlags := rootKey
-	for _, flag := range advice.AccessFlags(i.AccessRules) {
-		metaFlags += " " + flag
-	}
 	fmt.Fprintf(to, `
 The cluster runs. These lines add servers and log you in. Their tokens are valid for %v.
 
@@ -53,7 +48,7 @@ On your own machine, once:
   ashlar login %s --token %s
 
 `, metaserver.InvitationTime,
-		style.command, style.metaFolder, metaFlags, i.Admin, i.Meta,
+		style.command, style.metaFolder, rootKey, i.Admin, i.Meta,
 		style.command, style.blockFolder, rootKey, i.Admin, i.Block,
 		style.command, i.Admin, i.Gateway,
 		i.Admin, i.Operator)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/metaserver"
-	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 func TestInvitation(t *testing.T) {
@@ -33,7 +32,7 @@ func TestInvitationNamesTheRootKey(t *testing.T) {
 }
 
 func TestServiceGetsItsInvitationFromTheServer(t *testing.T) {
-	offer := metaserver.Invitation{Admin: "h:7430", Meta: "m", Block: "b", Gateway: "g", Operator: "o", AccessRules: &pb.AccessRules{KeysRequired: true}}
+	offer := metaserver.Invitation{Admin: "h:7430", Meta: "m", Block: "b", Gateway: "g", Operator: "o"}
 	var server control.Server
 	control.Handle(&server, pathInvitation, func(context.Context, struct{}) (*invitation, error) {
 		return &invitation{Invitation: offer, IsEncrypted: true}, nil
@@ -48,7 +47,7 @@ func TestServiceGetsItsInvitationFromTheServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, line := range []string{
-		"  ashlar service metaserver --listen HOST --root-key-file /etc/ashlar/root.key --require-keys --join h:7430 --token m\n",
+		"  ashlar service metaserver --listen HOST --root-key-file /etc/ashlar/root.key --join h:7430 --token m\n",
 		"  ashlar service blockserver --data /srv/ashlar/DISK/blocks --listen HOST --root-key-file /etc/ashlar/root.key --join h:7430 --token b\n",
 		"  ashlar service s3 --listen HOST --join h:7430 --token g\n",
 		"  ashlar login h:7430 --token o\n",

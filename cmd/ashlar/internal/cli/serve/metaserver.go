@@ -114,7 +114,7 @@ func (m *metaserverFlags) bind(f *pflag.FlagSet) {
 	bindServerTLS(f, &m.cfg.TLS, trust.Meta)
 	f.BoolVar(&m.cfg.Insecure, "insecure", false, "listen beyond loopback without TLS; with TLS, accept others without it too")
 	f.BoolVar(&m.cfg.RequireKeys, "require-keys", false,
-		"refuse clients that present no access key, if they have a certificate of the role client; the cluster keeps this until all metaservers have =false")
+		"refuse logins of the role client that present no access key, as a new cluster with TLS does; the cluster keeps this until all metaservers have =false")
 	f.BoolVar(&m.cfg.MinIOAccess, "minio-access", false, "apply MinIO's rules of access at all gateways; the cluster keeps this until all metaservers have =false")
 	f.DurationVar(&m.cfg.ClockOffset, "clock-offset", 0, "`time` to add to this machine's clock wherever it is read; for tests")
 	_ = f.MarkHidden("clock-offset")
