@@ -174,6 +174,10 @@ func TestWebIdentityWithoutARole(t *testing.T) {
 				t.Errorf("the issuer has changed: %t, and %s is %q", isChanged, code, got)
 			}
 		}
-		w.update(provider, func(x *pb.Identity) { x.Provider.Issuer = issuer.URL + "/realms/corp" })
+		x, err := w.admin.Identity(t.Context(), provider)
+		w.noError(err)
+		x.Provider.Issuer = issuer.URL + "/realms/corp"
+		_, err = w.admin.PutIdentity(t.Context(), &pb.IdentityPutRequest{Identity: x, IfVersion: x.Version, KeepUsers: true})
+		w.noError(err)
 	}
 }

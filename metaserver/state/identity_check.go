@@ -94,7 +94,9 @@ func checkIdentityIndex(w *world) error {
 			}
 		}
 		for i := range w.people.index.all {
-			count(i.key, i.row, -1)
+			if i.key[0] != purposeReserved {
+				count(i.key, i.row, -1)
+			}
 		}
 	})
 	if lacking != 0 {

@@ -44,10 +44,13 @@ func (a *applier) putIdentity(q *record.PutIdentity) *record.Result {
 	case exists && VersionFromPB(q.IfVersion) != VersionFromPB(old.Version):
 		return a.refuse(protocol.Changed, "the %s was changed in the meantime; try again", identities.Title(old.Identity))
 	case err == nil:
-		err = cmp.Or(a.guardIdentity(old.Identity, next.Identity), a.guardLimit(old.Identity, next.Identity))
+		err = cmp.Or(a.guardIdentity(old.Identity, next.Identity), a.guardLimit(old.Identity, next.Identity), a.guardNamesakes(q, old.Identity, next.Identity))
 	}
 	if err != nil {
 		return a.refuseWith(err)
+	}
+	if exists && q.ReservesOldName {
+		a.reserveName(old.Identity)
 	}
 	a.renameLimit(old.Identity, next.Identity)
 	a.commitIdentity(old, next)
@@ -266,6 +269,7 @@ func (a *applier) commitIdentity(old, next Identity) {
 	if a.level() >= 6 && old.Identity == nil && next.Account != nil && next.Disabled {
 		a.cluster.KeyEnded = now // The person may have sessions of roles.
 	}
+	a.endReservation(next.Identity)
 	a.replaceIdentity(old.Identity, next)
 	a.addAuditRow(row)
 }

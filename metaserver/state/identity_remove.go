@@ -39,6 +39,9 @@ func (a *applier) removeIdentity(q *record.RemoveIdentity) *record.Result {
 	a.countForOwner(x.Owner, 0, -len(keys))
 	a.endRights(x.Identity)
 	a.endSubject(x.Account)
+	if q.ReservesName {
+		a.reserveName(x.Identity)
+	}
 	a.replaceIdentity(x.Identity, Identity{})
 	a.putIdentityTombstone(x.Identity) // A second site follows it, and must not undo it.
 	a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_IDENTITY_DELETED, Identity: identities.Ref(x.Identity)})

@@ -25,6 +25,10 @@ import (
 //	'm' provider's id, group         the group that mirrors it
 //	'i' owner 0x00 issuer            the provider; the issuer has no scheme
 //	'k' user's id, key's id          the key
+//
+// One kind of row is not derived, and outlives its identity (identity_names.go):
+//
+//	'f' kind owner 0x00 name         for whom a former name is reserved: an id, or a provider's id and a subject
 
 func keyIdentityRow(id string) []byte { return keyInTable(tableIdentityRows, []byte(id)) }
 

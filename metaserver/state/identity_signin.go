@@ -57,7 +57,7 @@ func (a *applier) signIn(q *record.SignIn) *record.Result {
 	}
 	next := Identity{Identity: proto.CloneOf(old.Identity)}
 	if old.Identity == nil {
-		if next.Identity, err = a.draftPerson(q, provider.Owner); err != nil {
+		if next.Identity, err = a.draftPerson(q, provider.Owner, account); err != nil {
 			return a.refuseWith(err)
 		}
 	}
@@ -98,8 +98,8 @@ func (a *applier) turnAway(user Identity, groups []string) *record.Result {
 }
 
 // draftPerson returns a new user with the first of the offered names that is valid and free, or else with its id as name.
-func (a *applier) draftPerson(q *record.SignIn, owner string) (*pb.Identity, error) {
-	user := &pb.Identity{Kind: identities.User, Owner: owner, Id: q.NewUserId, Path: "/"}
+func (a *applier) draftPerson(q *record.SignIn, owner string, account *pb.Account) (*pb.Identity, error) {
+	user := &pb.Identity{Kind: identities.User, Owner: owner, Id: q.NewUserId, Path: "/", Account: account}
 	if a.loadIdentity(user.Id).Identity != nil {
 		return nil, protocol.Errorf(protocol.PreconditionFailed, "there is a user with the id %s already; sign in again", user.Id)
 	}
@@ -109,7 +109,7 @@ func (a *applier) draftPerson(q *record.SignIn, owner string) (*pb.Identity, err
 		if identities.CheckName(identities.User, name) != nil {
 			continue
 		}
-		if err = a.guardIdentityName(user); err == nil {
+		if err = cmp.Or(a.guardIdentityName(user), a.guardUsedName(user)); err == nil {
 			break
 		}
 	}

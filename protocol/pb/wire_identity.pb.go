@@ -893,7 +893,9 @@ type IdentityPutRequest struct {
 	// Of a provider. Absent: it keeps its secret. Empty: it has none.
 	ClientSecret *string `protobuf:"bytes,3,opt,name=client_secret,json=clientSecret,proto3,oneof" json:"client_secret,omitempty"`
 	// Only check the form of the identity, its documents and the caller's right.
-	DryRun        bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DryRun bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// A provider that has users may get another issuer, because its subjects are the same people there.
+	KeepUsers     bool `protobuf:"varint,1330,opt,name=keep_users,json=keepUsers,proto3" json:"keep_users,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -952,6 +954,13 @@ func (x *IdentityPutRequest) GetClientSecret() string {
 func (x *IdentityPutRequest) GetDryRun() bool {
 	if x != nil {
 		return x.DryRun
+	}
+	return false
+}
+
+func (x *IdentityPutRequest) GetKeepUsers() bool {
+	if x != nil {
+		return x.KeepUsers
 	}
 	return false
 }
@@ -1757,13 +1766,16 @@ const file_wire_identity_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\x0e2\x17.ashlar.v1.IdentityKindR\x04kind\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x04 \x01(\tR\x02id\"\xcd\x01\n" +
+	"\x02id\x18\x04 \x01(\tR\x02id\"\xed\x01\n" +
 	"\x12IdentityPutRequest\x12/\n" +
 	"\bidentity\x18\x01 \x01(\v2\x13.ashlar.v1.IdentityR\bidentity\x121\n" +
 	"\n" +
 	"if_version\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\x12(\n" +
 	"\rclient_secret\x18\x03 \x01(\tH\x00R\fclientSecret\x88\x01\x01\x12\x17\n" +
-	"\adry_run\x18\x04 \x01(\bR\x06dryRunB\x10\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12\x1e\n" +
+	"\n" +
+	"keep_users\x18\xb2\n" +
+	" \x01(\bR\tkeepUsersB\x10\n" +
 	"\x0e_client_secret\"\xa8\x01\n" +
 	"\x11IdentityPutAnswer\x12/\n" +
 	"\bidentity\x18\x01 \x01(\v2\x13.ashlar.v1.IdentityR\bidentity\x12\x18\n" +

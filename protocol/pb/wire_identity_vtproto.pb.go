@@ -796,6 +796,18 @@ func (m *IdentityPutRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.KeepUsers {
+		i--
+		if m.KeepUsers {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x53
+		i--
+		dAtA[i] = 0x90
+	}
 	if m.DryRun {
 		i--
 		if m.DryRun {
@@ -1870,6 +1882,9 @@ func (m *IdentityPutRequest) SizeVT() (n int) {
 	}
 	if m.DryRun {
 		n += 2
+	}
+	if m.KeepUsers {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4485,6 +4500,26 @@ func (m *IdentityPutRequest) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.DryRun = bool(v != 0)
+		case 1330:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field KeepUsers", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.KeepUsers = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -173,7 +173,10 @@ func (v *Verbs) checkPut(m manager, r state.Reader, q *pb.IdentityPutRequest, pu
 	if put.SealedSecret, err = v.sealClientSecret(q.ClientSecret, old, x.Provider); err != nil {
 		return err
 	}
-	return checkTotals(r, old.Identity, x)
+	if err := checkTotals(r, old.Identity, x); err != nil {
+		return err
+	}
+	return m.checkNamesakes(r, q, put, old.Identity)
 }
 
 // sealClientSecret encrypts an OIDC provider's new client secret, or returns nil if the secret is unchanged. The secret

@@ -34,7 +34,13 @@ type PutIdentity struct {
 	// The client secret of a provider. Absent: it keeps its own.
 	SealedSecret []byte `protobuf:"bytes,3,opt,name=sealed_secret,json=sealedSecret,proto3,oneof" json:"sealed_secret,omitempty"`
 	// From feature level 5 on: the sender is no operator.
-	ByOwner       bool `protobuf:"varint,680,opt,name=by_owner,json=byOwner,proto3" json:"by_owner,omitempty"`
+	ByOwner bool `protobuf:"varint,680,opt,name=by_owner,json=byOwner,proto3" json:"by_owner,omitempty"`
+	// From feature level 10 on (state/identity_names.go): a policy admits the name that the identity gives up.
+	ReservesOldName bool `protobuf:"varint,1330,opt,name=reserves_old_name,json=reservesOldName,proto3" json:"reserves_old_name,omitempty"`
+	// From feature level 10 on: the name was used before, and the proposer has found that it may be taken.
+	MayReuseName bool `protobuf:"varint,1331,opt,name=may_reuse_name,json=mayReuseName,proto3" json:"may_reuse_name,omitempty"`
+	// From feature level 10 on, as keep_users in IdentityPutRequest.
+	KeepsUsers    bool `protobuf:"varint,1332,opt,name=keeps_users,json=keepsUsers,proto3" json:"keeps_users,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -97,12 +103,35 @@ func (x *PutIdentity) GetByOwner() bool {
 	return false
 }
 
+func (x *PutIdentity) GetReservesOldName() bool {
+	if x != nil {
+		return x.ReservesOldName
+	}
+	return false
+}
+
+func (x *PutIdentity) GetMayReuseName() bool {
+	if x != nil {
+		return x.MayReuseName
+	}
+	return false
+}
+
+func (x *PutIdentity) GetKeepsUsers() bool {
+	if x != nil {
+		return x.KeepsUsers
+	}
+	return false
+}
+
 // RemoveIdentity deletes an identity, and with a user its keys.
 type RemoveIdentity struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	IfVersion     *pb.Version            `protobuf:"bytes,2,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
-	OnlyIfEmpty   bool                   `protobuf:"varint,3,opt,name=only_if_empty,json=onlyIfEmpty,proto3" json:"only_if_empty,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Id          string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	IfVersion   *pb.Version            `protobuf:"bytes,2,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
+	OnlyIfEmpty bool                   `protobuf:"varint,3,opt,name=only_if_empty,json=onlyIfEmpty,proto3" json:"only_if_empty,omitempty"`
+	// From feature level 10 on (state/identity_names.go): a policy admits its name.
+	ReservesName  bool `protobuf:"varint,1330,opt,name=reserves_name,json=reservesName,proto3" json:"reserves_name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -154,6 +183,13 @@ func (x *RemoveIdentity) GetIfVersion() *pb.Version {
 func (x *RemoveIdentity) GetOnlyIfEmpty() bool {
 	if x != nil {
 		return x.OnlyIfEmpty
+	}
+	return false
+}
+
+func (x *RemoveIdentity) GetReservesName() bool {
+	if x != nil {
+		return x.ReservesName
 	}
 	return false
 }
@@ -646,19 +682,28 @@ var File_record_identity_proto protoreflect.FileDescriptor
 const file_record_identity_proto_rawDesc = "" +
 	"\n" +
 	"\x15record_identity.proto\x12\x10ashlar.record.v1\x1a\n" +
-	"wire.proto\x1a\x13wire_identity.proto\"\xc9\x01\n" +
+	"wire.proto\x1a\x13wire_identity.proto\"\xbf\x02\n" +
 	"\vPutIdentity\x12/\n" +
 	"\bidentity\x18\x01 \x01(\v2\x13.ashlar.v1.IdentityR\bidentity\x121\n" +
 	"\n" +
 	"if_version\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\x12(\n" +
 	"\rsealed_secret\x18\x03 \x01(\fH\x00R\fsealedSecret\x88\x01\x01\x12\x1a\n" +
-	"\bby_owner\x18\xa8\x05 \x01(\bR\abyOwnerB\x10\n" +
-	"\x0e_sealed_secret\"w\n" +
+	"\bby_owner\x18\xa8\x05 \x01(\bR\abyOwner\x12+\n" +
+	"\x11reserves_old_name\x18\xb2\n" +
+	" \x01(\bR\x0freservesOldName\x12%\n" +
+	"\x0emay_reuse_name\x18\xb3\n" +
+	" \x01(\bR\fmayReuseName\x12 \n" +
+	"\vkeeps_users\x18\xb4\n" +
+	" \x01(\bR\n" +
+	"keepsUsersB\x10\n" +
+	"\x0e_sealed_secret\"\x9d\x01\n" +
 	"\x0eRemoveIdentity\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x121\n" +
 	"\n" +
 	"if_version\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\x12\"\n" +
-	"\ronly_if_empty\x18\x03 \x01(\bR\vonlyIfEmpty\"\x1d\n" +
+	"\ronly_if_empty\x18\x03 \x01(\bR\vonlyIfEmpty\x12$\n" +
+	"\rreserves_name\x18\xb2\n" +
+	" \x01(\bR\freservesName\"\x1d\n" +
 	"\vEndSessions\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\"\n" +
 	"\n" +

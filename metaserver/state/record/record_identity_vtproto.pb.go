@@ -50,6 +50,42 @@ func (m *PutIdentity) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.KeepsUsers {
+		i--
+		if m.KeepsUsers {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x53
+		i--
+		dAtA[i] = 0xa0
+	}
+	if m.MayReuseName {
+		i--
+		if m.MayReuseName {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x53
+		i--
+		dAtA[i] = 0x98
+	}
+	if m.ReservesOldName {
+		i--
+		if m.ReservesOldName {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x53
+		i--
+		dAtA[i] = 0x90
+	}
 	if m.ByOwner {
 		i--
 		if m.ByOwner {
@@ -145,6 +181,18 @@ func (m *RemoveIdentity) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.ReservesName {
+		i--
+		if m.ReservesName {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x53
+		i--
+		dAtA[i] = 0x90
 	}
 	if m.OnlyIfEmpty {
 		i--
@@ -688,6 +736,15 @@ func (m *PutIdentity) SizeVT() (n int) {
 	if m.ByOwner {
 		n += 3
 	}
+	if m.ReservesOldName {
+		n += 3
+	}
+	if m.MayReuseName {
+		n += 3
+	}
+	if m.KeepsUsers {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -714,6 +771,9 @@ func (m *RemoveIdentity) SizeVT() (n int) {
 	}
 	if m.OnlyIfEmpty {
 		n += 2
+	}
+	if m.ReservesName {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1066,6 +1126,66 @@ func (m *PutIdentity) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.ByOwner = bool(v != 0)
+		case 1330:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ReservesOldName", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.ReservesOldName = bool(v != 0)
+		case 1331:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MayReuseName", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.MayReuseName = bool(v != 0)
+		case 1332:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field KeepsUsers", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.KeepsUsers = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -1213,6 +1333,26 @@ func (m *RemoveIdentity) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.OnlyIfEmpty = bool(v != 0)
+		case 1330:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ReservesName", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.ReservesName = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

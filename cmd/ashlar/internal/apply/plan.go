@@ -99,6 +99,13 @@ func (p *Plan) refuse(matches func(Change) bool, reason string) {
 	}
 }
 
+// refusesUser reports whether the creation of the user with this name is refused.
+func (p *Plan) refusesUser(name string) bool {
+	return name != "" && slices.ContainsFunc(p.Changes(), func(c Change) bool {
+		return c.Kind == "user" && c.Setting == "" && isRefused(c) && strings.EqualFold(c.Name, name)
+	})
+}
+
 func isRefused(c Change) bool { return c.Refused != "" }
 
 // Changes returns all changes in their order, also the refused ones.
@@ -146,7 +153,9 @@ func (s *Setup) Plan(ctx context.Context, c *client.Client) (*Plan, error) {
 			if k.isRevoked != isRevoked {
 				continue
 			}
-			if err := k.plan(ctx, p, s, c); err != nil {
+			if !k.isRevoked && p.refusesUser(k.user) {
+				p.add(nil, Change{Kind: "key", Name: k.name, Refused: "its user cannot be created"})
+			} else if err := k.plan(ctx, p, s, c); err != nil {
 				return nil, err
 			}
 		}

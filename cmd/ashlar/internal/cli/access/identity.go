@@ -169,6 +169,10 @@ func (k identityCommands) setCommand() *cobra.Command {
 	if k.Kind == identitysetting.Users {
 		d.bind(cmd, "with --disabled: also revoke the keys that the user has made for others")
 	}
+	var keepsUsers bool
+	if k.Kind == identitysetting.Providers {
+		cmd.Flags().BoolVar(&keepsUsers, "keep-users", false, "with --issuer: only the URL has changed, so each subject is still the same person and keeps its user")
+	}
 	return runForOwner(k.a, cmd, func(owner string, args []string) error {
 		values, err := flags.parse(k.a)
 		if err != nil {
@@ -185,7 +189,7 @@ func (k identityCommands) setCommand() *cobra.Command {
 			var resp *pb.IdentityPutAnswer
 			var shown shownIdentity
 			for range maxSetTries {
-				if resp, shown.Changes, err = k.set(ctx, c, owner, args[0], values); protocol.KindOf(err) != protocol.Changed {
+				if resp, shown.Changes, err = k.set(ctx, c, owner, args[0], values, keepsUsers); protocol.KindOf(err) != protocol.Changed {
 					break
 				}
 			}
@@ -203,7 +207,7 @@ func (k identityCommands) setCommand() *cobra.Command {
 }
 
 func (k identityCommands) set(
-	ctx context.Context, c *admin.Client, owner, name string, values []identitysetting.Value,
+	ctx context.Context, c *admin.Client, owner, name string, values []identitysetting.Value, keepsUsers bool,
 ) (*pb.IdentityPutAnswer, []identitysetting.Change, error) {
 	x, err := k.find(ctx, c, owner, name)
 	if err != nil {
@@ -216,6 +220,7 @@ func (k identityCommands) set(
 		}
 	}
 	q, changes := identitysetting.Edit(x, values)
+	q.KeepUsers = keepsUsers
 	resp, err := c.PutIdentity(ctx, q)
 	return resp, changes, err
 }
@@ -243,7 +248,8 @@ func printIfJSON(a *app.App, document any) error {
 func (k identityCommands) deleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "delete NAME", Aliases: []string{"rm"}, Short: "Delete a " + k.Name(), Example: k.example("delete", ""), Args: cobra.ExactArgs(1),
-		Long: fmt.Sprintf("delete removes a %s permanently. %s\n\nA new %[1]s with the same name inherits nothing from it, but policies that name it match the new one.",
+		Long: fmt.Sprintf("delete removes a %s permanently. %s\n\nA new %[1]s with the same name inherits nothing from it. The name of a user or role stays reserved\n"+
+			"while a bucket policy or a trust policy admits it.",
 			k.Name(), k.Deleting),
 	}
 	d := &dismissal{a: k.a, isFinal: true}
