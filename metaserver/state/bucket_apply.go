@@ -133,6 +133,7 @@ func (a *applier) deleteBucket(q *pb.BucketDeleteRequest) *record.Result {
 	dropped := a.describeDropped(q.Bucket, nil)
 	a.deleteSettings(q.Bucket, row)
 	a.deleteCursors(q.Bucket)
+	a.bindWebhooks(q.Bucket, row)
 	row.SourceClock = nil
 	for _, f := range bucketFields {
 		if f.reset != nil {

@@ -50,6 +50,28 @@ func allowsBucket(w *pb.Webhook, bucket string) bool {
 	})
 }
 
+// allowsOwner reports whether w may get the events of a bucket of this owner. Its permission does not pass to another
+// owner who takes the name of a deleted bucket.
+func allowsOwner(w *record.Webhook, bucket, owner string) bool {
+	return !slices.ContainsFunc(w.FormerBuckets, func(f *record.FormerBucket) bool { return f.Name == bucket && f.Owner != owner })
+}
+
+// bindWebhooks notes the owner of a bucket that is being deleted in the webhooks that name it.
+func (a *applier) bindWebhooks(bucket string, row *record.Bucket) {
+	if a.level() < 10 {
+		return
+	}
+	all, err := Webhooks(a)
+	a.noteError(err)
+	for _, w := range all {
+		isBound := slices.ContainsFunc(w.FormerBuckets, func(f *record.FormerBucket) bool { return f.Name == bucket })
+		if !isBound && slices.Contains(w.Target.Buckets, bucket) {
+			w.FormerBuckets = append(w.FormerBuckets, &record.FormerBucket{Name: bucket, Owner: BucketOwner(row)})
+			a.store(keyWebhook(w.Target.Name), w)
+		}
+	}
+}
+
 // putWebhook registers or replaces a webhook. Its deliveries keep their cursors, so undelivered events go to the new
 // address.
 func (a *applier) putWebhook(q *record.Webhook) *record.Result {
@@ -66,7 +88,10 @@ func (a *applier) putWebhook(q *record.Webhook) *record.Result {
 	}
 	a.cluster.WebhooksChanged = VersionToPB(a.takeVersion())
 	target := &pb.Webhook{Name: w.Name, Url: w.Url, Buckets: w.Buckets, Ca: w.Ca, Batch: w.Batch, MinioFormat: w.MinioFormat}
-	a.store(keyWebhook(w.Name), &record.Webhook{Target: target, SealedToken: q.SealedToken, Version: a.cluster.WebhooksChanged})
+	old := &record.Webhook{}
+	a.load(keyWebhook(w.Name), old)
+	former := slices.DeleteFunc(old.FormerBuckets, func(f *record.FormerBucket) bool { return !slices.Contains(w.Buckets, f.Name) })
+	a.store(keyWebhook(w.Name), &record.Webhook{Target: target, SealedToken: q.SealedToken, Version: a.cluster.WebhooksChanged, FormerBuckets: former})
 	a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_WEBHOOK_SET, Changed: []string{"webhook " + w.Name}, Address: originOf(w.Url)})
 	return a.success()
 }

@@ -114,9 +114,14 @@ func changeNotifications(a *applier, bucket string, row *record.Bucket, c *pb.Bu
 	rules := decodeRules(c.Settings[at].Value)
 	names := namedWebhooks(rules)
 	for _, name := range names {
-		if w := (&record.Webhook{}); !a.load(keyWebhook(name), w) || !allowsBucket(w.Target, bucket) {
+		w := &record.Webhook{}
+		if !a.load(keyWebhook(name), w) || !allowsBucket(w.Target, bucket) {
 			return nil, protocol.Errorf(protocol.InvalidArgument,
 				"bucket %s has no webhook %s to send to; an operator registers one with `ashlar webhook set %[2]s URL`", bucket, name)
+		}
+		if !allowsOwner(w, bucket, cmp.Or(c.GetOwner(), BucketOwner(row))) {
+			return nil, protocol.Errorf(protocol.InvalidArgument,
+				"the webhook %s is for another owner's former bucket %s; an operator can remove that name from its --buckets, and add it again", name, bucket)
 		}
 		if len(a.planDelivery(bucket, name, rules).Periods) > maxRulePeriods {
 			return nil, protocol.Errorf(protocol.PreconditionFailed,

@@ -31,7 +31,9 @@ type Webhook struct {
 	// Encrypted like the secrets of keys; empty if there is none.
 	SealedToken []byte `protobuf:"bytes,2,opt,name=sealed_token,json=sealedToken,proto3" json:"sealed_token,omitempty"`
 	// The command's is ignored.
-	Version       *pb.Version `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	Version *pb.Version `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	// From feature level 10 on: the buckets that the target names, and that were deleted since. The command's are ignored.
+	FormerBuckets []*FormerBucket `protobuf:"bytes,1330,rep,name=former_buckets,json=formerBuckets,proto3" json:"former_buckets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -87,6 +89,66 @@ func (x *Webhook) GetVersion() *pb.Version {
 	return nil
 }
 
+func (x *Webhook) GetFormerBuckets() []*FormerBucket {
+	if x != nil {
+		return x.FormerBuckets
+	}
+	return nil
+}
+
+// FormerBucket says whose bucket a webhook means by a name.
+type FormerBucket struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Owner         string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FormerBucket) Reset() {
+	*x = FormerBucket{}
+	mi := &file_record_webhook_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FormerBucket) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FormerBucket) ProtoMessage() {}
+
+func (x *FormerBucket) ProtoReflect() protoreflect.Message {
+	mi := &file_record_webhook_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FormerBucket.ProtoReflect.Descriptor instead.
+func (*FormerBucket) Descriptor() ([]byte, []int) {
+	return file_record_webhook_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *FormerBucket) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *FormerBucket) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
 // Delivery is the way of one bucket's events to one webhook.
 type Delivery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -105,7 +167,7 @@ type Delivery struct {
 
 func (x *Delivery) Reset() {
 	*x = Delivery{}
-	mi := &file_record_webhook_proto_msgTypes[1]
+	mi := &file_record_webhook_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -117,7 +179,7 @@ func (x *Delivery) String() string {
 func (*Delivery) ProtoMessage() {}
 
 func (x *Delivery) ProtoReflect() protoreflect.Message {
-	mi := &file_record_webhook_proto_msgTypes[1]
+	mi := &file_record_webhook_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -130,7 +192,7 @@ func (x *Delivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delivery.ProtoReflect.Descriptor instead.
 func (*Delivery) Descriptor() ([]byte, []int) {
-	return file_record_webhook_proto_rawDescGZIP(), []int{1}
+	return file_record_webhook_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Delivery) GetCursor() *pb.Version {
@@ -179,7 +241,7 @@ type RulePeriod struct {
 
 func (x *RulePeriod) Reset() {
 	*x = RulePeriod{}
-	mi := &file_record_webhook_proto_msgTypes[2]
+	mi := &file_record_webhook_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -191,7 +253,7 @@ func (x *RulePeriod) String() string {
 func (*RulePeriod) ProtoMessage() {}
 
 func (x *RulePeriod) ProtoReflect() protoreflect.Message {
-	mi := &file_record_webhook_proto_msgTypes[2]
+	mi := &file_record_webhook_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -204,7 +266,7 @@ func (x *RulePeriod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RulePeriod.ProtoReflect.Descriptor instead.
 func (*RulePeriod) Descriptor() ([]byte, []int) {
-	return file_record_webhook_proto_rawDescGZIP(), []int{2}
+	return file_record_webhook_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RulePeriod) GetAfter() *pb.Version {
@@ -235,7 +297,7 @@ type AdvanceDelivery struct {
 
 func (x *AdvanceDelivery) Reset() {
 	*x = AdvanceDelivery{}
-	mi := &file_record_webhook_proto_msgTypes[3]
+	mi := &file_record_webhook_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -247,7 +309,7 @@ func (x *AdvanceDelivery) String() string {
 func (*AdvanceDelivery) ProtoMessage() {}
 
 func (x *AdvanceDelivery) ProtoReflect() protoreflect.Message {
-	mi := &file_record_webhook_proto_msgTypes[3]
+	mi := &file_record_webhook_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -260,7 +322,7 @@ func (x *AdvanceDelivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceDelivery.ProtoReflect.Descriptor instead.
 func (*AdvanceDelivery) Descriptor() ([]byte, []int) {
-	return file_record_webhook_proto_rawDescGZIP(), []int{3}
+	return file_record_webhook_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *AdvanceDelivery) GetBucket() string {
@@ -296,11 +358,16 @@ var File_record_webhook_proto protoreflect.FileDescriptor
 const file_record_webhook_proto_rawDesc = "" +
 	"\n" +
 	"\x14record_webhook.proto\x12\x10ashlar.record.v1\x1a\n" +
-	"wire.proto\x1a\x12wire_webhook.proto\"\x86\x01\n" +
+	"wire.proto\x1a\x12wire_webhook.proto\"\xce\x01\n" +
 	"\aWebhook\x12*\n" +
 	"\x06target\x18\x01 \x01(\v2\x12.ashlar.v1.WebhookR\x06target\x12!\n" +
 	"\fsealed_token\x18\x02 \x01(\fR\vsealedToken\x12,\n" +
-	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xd0\x01\n" +
+	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12F\n" +
+	"\x0eformer_buckets\x18\xb2\n" +
+	" \x03(\v2\x1e.ashlar.record.v1.FormerBucketR\rformerBuckets\"8\n" +
+	"\fFormerBucket\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\tR\x05owner\"\xd0\x01\n" +
 	"\bDelivery\x12*\n" +
 	"\x06cursor\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x06cursor\x126\n" +
 	"\aperiods\x18\x02 \x03(\v2\x1c.ashlar.record.v1.RulePeriodR\aperiods\x12,\n" +
@@ -329,30 +396,32 @@ func file_record_webhook_proto_rawDescGZIP() []byte {
 	return file_record_webhook_proto_rawDescData
 }
 
-var file_record_webhook_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_record_webhook_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_record_webhook_proto_goTypes = []any{
 	(*Webhook)(nil),             // 0: ashlar.record.v1.Webhook
-	(*Delivery)(nil),            // 1: ashlar.record.v1.Delivery
-	(*RulePeriod)(nil),          // 2: ashlar.record.v1.RulePeriod
-	(*AdvanceDelivery)(nil),     // 3: ashlar.record.v1.AdvanceDelivery
-	(*pb.Webhook)(nil),          // 4: ashlar.v1.Webhook
-	(*pb.Version)(nil),          // 5: ashlar.v1.Version
-	(*pb.NotificationRule)(nil), // 6: ashlar.v1.NotificationRule
+	(*FormerBucket)(nil),        // 1: ashlar.record.v1.FormerBucket
+	(*Delivery)(nil),            // 2: ashlar.record.v1.Delivery
+	(*RulePeriod)(nil),          // 3: ashlar.record.v1.RulePeriod
+	(*AdvanceDelivery)(nil),     // 4: ashlar.record.v1.AdvanceDelivery
+	(*pb.Webhook)(nil),          // 5: ashlar.v1.Webhook
+	(*pb.Version)(nil),          // 6: ashlar.v1.Version
+	(*pb.NotificationRule)(nil), // 7: ashlar.v1.NotificationRule
 }
 var file_record_webhook_proto_depIdxs = []int32{
-	4, // 0: ashlar.record.v1.Webhook.target:type_name -> ashlar.v1.Webhook
-	5, // 1: ashlar.record.v1.Webhook.version:type_name -> ashlar.v1.Version
-	5, // 2: ashlar.record.v1.Delivery.cursor:type_name -> ashlar.v1.Version
-	2, // 3: ashlar.record.v1.Delivery.periods:type_name -> ashlar.record.v1.RulePeriod
-	5, // 4: ashlar.record.v1.Delivery.changed:type_name -> ashlar.v1.Version
-	5, // 5: ashlar.record.v1.RulePeriod.after:type_name -> ashlar.v1.Version
-	6, // 6: ashlar.record.v1.RulePeriod.rules:type_name -> ashlar.v1.NotificationRule
-	5, // 7: ashlar.record.v1.AdvanceDelivery.cursor:type_name -> ashlar.v1.Version
-	8, // [8:8] is the sub-list for method output_type
-	8, // [8:8] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	5, // 0: ashlar.record.v1.Webhook.target:type_name -> ashlar.v1.Webhook
+	6, // 1: ashlar.record.v1.Webhook.version:type_name -> ashlar.v1.Version
+	1, // 2: ashlar.record.v1.Webhook.former_buckets:type_name -> ashlar.record.v1.FormerBucket
+	6, // 3: ashlar.record.v1.Delivery.cursor:type_name -> ashlar.v1.Version
+	3, // 4: ashlar.record.v1.Delivery.periods:type_name -> ashlar.record.v1.RulePeriod
+	6, // 5: ashlar.record.v1.Delivery.changed:type_name -> ashlar.v1.Version
+	6, // 6: ashlar.record.v1.RulePeriod.after:type_name -> ashlar.v1.Version
+	7, // 7: ashlar.record.v1.RulePeriod.rules:type_name -> ashlar.v1.NotificationRule
+	6, // 8: ashlar.record.v1.AdvanceDelivery.cursor:type_name -> ashlar.v1.Version
+	9, // [9:9] is the sub-list for method output_type
+	9, // [9:9] is the sub-list for method input_type
+	9, // [9:9] is the sub-list for extension type_name
+	9, // [9:9] is the sub-list for extension extendee
+	0, // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_record_webhook_proto_init() }
@@ -366,7 +435,7 @@ func file_record_webhook_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_record_webhook_proto_rawDesc), len(file_record_webhook_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
