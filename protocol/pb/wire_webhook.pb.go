@@ -249,8 +249,10 @@ type WebhookSetRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Webhook *Webhook               `protobuf:"bytes,1,opt,name=webhook,proto3" json:"webhook,omitempty"`
 	// It is sent as a bearer token. No request returns it.
-	Token         string `protobuf:"bytes,2,opt,name=token,proto3" json:"token,omitempty"`
-	DryRun        bool   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Token  string `protobuf:"bytes,2,opt,name=token,proto3" json:"token,omitempty"`
+	DryRun bool   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// If token is empty, the webhook keeps the one that it has, unless its URL gets another scheme, host or port.
+	KeepToken     bool `protobuf:"varint,4,opt,name=keep_token,json=keepToken,proto3" json:"keep_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -302,6 +304,13 @@ func (x *WebhookSetRequest) GetToken() string {
 func (x *WebhookSetRequest) GetDryRun() bool {
 	if x != nil {
 		return x.DryRun
+	}
+	return false
+}
+
+func (x *WebhookSetRequest) GetKeepToken() bool {
+	if x != nil {
+		return x.KeepToken
 	}
 	return false
 }
@@ -747,11 +756,13 @@ const file_wire_webhook_proto_rawDesc = "" +
 	"\x06events\x18\x03 \x03(\tR\x06events\x12\x16\n" +
 	"\x06prefix\x18\x04 \x01(\tR\x06prefix\x12\x16\n" +
 	"\x06suffix\x18\x05 \x01(\tR\x06suffix\x12\x10\n" +
-	"\x03arn\x18\x06 \x01(\tR\x03arn\"p\n" +
+	"\x03arn\x18\x06 \x01(\tR\x03arn\"\x8f\x01\n" +
 	"\x11WebhookSetRequest\x12,\n" +
 	"\awebhook\x18\x01 \x01(\v2\x12.ashlar.v1.WebhookR\awebhook\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\tR\x05token\x12\x17\n" +
-	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"*\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x1d\n" +
+	"\n" +
+	"keep_token\x18\x04 \x01(\bR\tkeepToken\"*\n" +
 	"\x14WebhookRemoveRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"h\n" +
 	"\x12WebhookSkipRequest\x12\x12\n" +

@@ -13,7 +13,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/identitysetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // maxEntries is the maximum number of entries in one section of a setup file, such as buckets or keys.
@@ -27,7 +26,7 @@ type Setup struct {
 	cluster  []wanted[*cluster]
 	buckets  []wantedBucket
 	keys     []wantedKey
-	webhooks []*pb.WebhookSetRequest
+	webhooks []WebhookChange
 	// identities are in dependency order: each refers only to identities earlier in the list.
 	identities []wantedIdentity
 	limits     []wantedLimit

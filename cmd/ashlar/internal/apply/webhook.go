@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strconv"
@@ -42,7 +43,43 @@ func ReadCA(path string) ([]byte, error) {
 	return content, err
 }
 
-func parseWebhooks(n node, around Surroundings) (webhooks []*pb.WebhookSetRequest, err error) {
+// WebhookChange is what a command or a setup file says about a webhook.
+type WebhookChange struct {
+	*pb.WebhookSetRequest
+	// Names reports whether a flag or field such as "buckets" is given.
+	Names func(setting string) bool
+}
+
+// Complete returns the request for the change, in which an existing webhook keeps every setting that is not named.
+func (c WebhookChange) Complete(ctx context.Context, operator *admin.Client) (*pb.WebhookSetRequest, error) {
+	list, err := operator.Webhooks(ctx)
+	if err != nil {
+		return nil, err
+	}
+	q := proto.CloneOf(c.WebhookSetRequest)
+	w := q.Webhook
+	at := slices.IndexFunc(list.GetWebhooks(), func(info *pb.WebhookInfo) bool { return info.GetWebhook().GetName() == w.Name })
+	if at < 0 {
+		return q, nil
+	}
+	old := list.GetWebhooks()[at].GetWebhook()
+	if !c.Names("buckets") {
+		w.Buckets = old.Buckets
+	}
+	if !c.Names("batch") {
+		w.Batch = old.Batch
+	}
+	if !c.Names("format") {
+		w.MinioFormat = old.MinioFormat
+	}
+	if !c.Names("ca-file") && strings.HasPrefix(strings.ToLower(w.Url), "https:") {
+		w.Ca = old.Ca
+	}
+	q.KeepToken = !c.Names("token-file") && !c.Names("token-env")
+	return q, nil
+}
+
+func parseWebhooks(n node, around Surroundings) (webhooks []WebhookChange, err error) {
 	entries, err := n.limitedEntries()
 	if err != nil {
 		return nil, err
@@ -57,19 +94,21 @@ func parseWebhooks(n node, around Surroundings) (webhooks []*pb.WebhookSetReques
 	return webhooks, nil
 }
 
-func parseWebhook(e entry, around Surroundings) (*pb.WebhookSetRequest, error) {
+func parseWebhook(e entry, around Surroundings) (q WebhookChange, err error) {
 	w := &pb.Webhook{Name: e.key.Value}
 	if err := protocol.CheckWebhookName(w.Name); err != nil {
-		return nil, e.key.locate(err)
+		return q, e.key.locate(err)
 	}
 	fields, err := e.value.fields("url", "token-file", "token-env", "ca-file", "buckets", "batch", "format")
 	if err != nil {
-		return nil, err
+		return q, err
 	}
 	if _, named := fields["url"]; !named {
-		return nil, e.key.errorf("a webhook needs a url")
+		return q, e.key.errorf("a webhook needs a url")
 	}
-	q := &pb.WebhookSetRequest{Webhook: w}
+	given := slices.Collect(maps.Keys(fields))
+	q = WebhookChange{&pb.WebhookSetRequest{Webhook: w}, func(setting string) bool { return slices.Contains(given, setting) }}
+	maps.DeleteFunc(fields, func(name string, n node) bool { return strings.HasSuffix(name, "-file") && n.Value == none })
 	var fromFile string
 	err = cmp.Or(
 		parseField(fields, "url", &w.Url, node.word),
@@ -97,7 +136,7 @@ func parseField[T any](fields map[string]node, name string, to *T, parse func(no
 
 func parseAllowedBuckets(n node) ([]string, error) {
 	if len(n.items()) == 0 {
-		return nil, n.errorf("the list is empty; leave it out to allow all buckets")
+		return nil, n.errorf(`the list is empty; write ["*"] to allow all buckets`)
 	}
 	return n.words()
 }
@@ -121,9 +160,13 @@ func ParseFormat(text string) (minio bool, err error) {
 	return minio, nil
 }
 
-func planWebhooks(ctx context.Context, p *Plan, c *client.Client, webhooks []*pb.WebhookSetRequest) error {
+func planWebhooks(ctx context.Context, p *Plan, c *client.Client, webhooks []WebhookChange) error {
 	operator := admin.New(c)
-	for _, q := range webhooks {
+	for _, wanted := range webhooks {
+		q, err := wanted.Complete(ctx, operator)
+		if err != nil {
+			return err
+		}
 		trial := proto.CloneOf(q)
 		trial.DryRun = true
 		resp, err := operator.SetWebhook(ctx, trial)
@@ -180,7 +223,7 @@ func (s *Setup) checkWebhooksExist(ctx context.Context, c *client.Client) error 
 		}
 		parsed, err := parseNotifications(rules.at)
 		for _, r := range parsed {
-			if slices.ContainsFunc(s.webhooks, func(q *pb.WebhookSetRequest) bool { return q.GetWebhook().GetName() == r.Webhook }) {
+			if slices.ContainsFunc(s.webhooks, func(q WebhookChange) bool { return q.GetWebhook().GetName() == r.Webhook }) {
 				continue
 			}
 			if registered == nil {

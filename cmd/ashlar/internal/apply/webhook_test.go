@@ -27,8 +27,11 @@ func TestApplyWebhooks(t *testing.T) {
 		t.Errorf("a change shows %s", shown)
 	}
 	w.apply(webhook(", token-env: OTHER_SECRET")+bucket, "webhook hook: target: "+shown+" -> "+shown+" (another token)")
-	w.apply(webhook(", batch: 1"), "webhook hook: target: "+shown+" -> "+shown+" (no token)")
-	w.apply(webhook(", format: MinIO"), "webhook hook: target: "+shown+" -> "+shown+" format=minio")
+	limited := shown + " buckets=docs"
+	w.apply(webhook(", buckets: [docs]"), "webhook hook: target: "+shown+" -> "+limited)
+	w.apply(webhook(", batch: 1, token-file: none"), "webhook hook: target: "+limited+" -> "+limited+" (no token)")
+	w.apply(webhook(", format: MinIO"), "webhook hook: target: "+limited+" -> "+limited+" format=minio")
+	w.apply(webhook(""))
 	w.apply("buckets: {docs: {notifications: []}}", "bucket docs: notifications: hook events=s3:ObjectCreated:* prefix=in/ -> none")
 	w.apply("buckets: {docs: {notifications: [{webhook: hook, events: 's3:ObjectCreated:Copy', suffix: 'a*b', arn: 'arn:minio:sqs::hook:webhook'}]}}",
 		"bucket docs: notifications: none -> hook events=s3:ObjectCreated:Copy suffix="+text.QuoteIfNeeded("a*b")+" (with wildcards)")
@@ -41,7 +44,7 @@ func TestApplyWebhooks(t *testing.T) {
 		"buckets: {docs: {notifications: [{webhook: hook, arn: 'arn:minio:sqs::other:webhook'}]}}": "an ARN of this webhook",
 		"buckets: {docs: {notifications: [{webhook: hook, events: 's3:ObjectAccessed:*'}]}}":       "reads are not reported",
 		webhook(", batch: 0"):    "from 1 to",
-		webhook(", buckets: []"): "leave it out",
+		webhook(", buckets: []"): "to allow all buckets",
 		"buckets: {docs: {notifications: [{webhook: hook, events: put}]}}": "events of S3",
 		"buckets: {docs: {feed: off, notifications: [{webhook: hook}]}}":   "need the change feed",
 	} {

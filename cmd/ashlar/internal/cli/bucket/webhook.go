@@ -42,8 +42,9 @@ func webhookSetCommand(a *app.App) *cobra.Command {
 	var buckets []string
 	cmd := &cobra.Command{
 		Use:   "set NAME URL",
-		Short: "Register an address for events, or replace it",
-		Long: "set registers a webhook. For one that exists, it replaces everything, so give all its flags again.\n" +
+		Short: "Register an address for events, or change it",
+		Long: "set registers a webhook. For one that exists, it changes what you give and keeps the rest. Only its\n" +
+			"token does not follow it to another scheme, host or port.\n\n" +
 			"Pending events go to the new address. Every metaserver must be able to reach the URL.",
 		Example: "  ashlar webhook set thumbs https://app.example/events --token-file token.txt --buckets 'photos-*'",
 		Args:    cobra.ExactArgs(2),
@@ -57,38 +58,36 @@ func webhookSetCommand(a *app.App) *cobra.Command {
 				return protocol.Errorf(protocol.InvalidArgument, "--format must be %w", err)
 			}
 			if given("buckets") && len(buckets) == 0 {
-				return protocol.Errorf(protocol.InvalidArgument, "--buckets is empty; leave it out to allow all buckets")
+				return protocol.Errorf(protocol.InvalidArgument, "--buckets is empty; give '*' to allow all buckets")
 			}
-			if given("token-file") {
+			if given("token-file") && tokenFile != "none" {
 				q.Token, err = keyfile.ReadSecret(tokenFile)
 			}
-			if given("ca-file") && err == nil {
+			if given("ca-file") && caFile != "none" && err == nil {
 				w.Ca, err = apply.ReadCA(caFile)
 			}
 			if err != nil {
 				return err
 			}
 			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, operator *admin.Client) error {
+				q, err := apply.WebhookChange{WebhookSetRequest: q, Names: given}.Complete(ctx, operator)
+				if err != nil {
+					return err
+				}
 				resp, err := operator.SetWebhook(ctx, q)
 				if err != nil {
 					return err
 				}
-				if resp.GetTokenChanged() && q.Token == "" {
-					a.Screen.Notef("the webhook had a token, and now has none; --token-file gives it one")
+				if resp.GetTokenChanged() && q.KeepToken {
+					a.Screen.Notef("the webhook's token is not sent to the new address; --token-file gives it one")
 				}
-				if resp.GetBefore().GetMinioFormat() && !given("format") && !w.MinioFormat {
-					a.Screen.Notef("the webhook had MinIO's format, and now has S3's; --format minio brings it back")
-				}
-				cmdutil.NoteDropped(a, "bucket pattern", resp.GetBefore().GetBuckets(), w.Buckets)
-				if len(resp.GetBefore().GetCa()) > 0 && len(w.Ca) == 0 {
-					a.Screen.Notef("the webhook had its own CA, and now has the system's; --ca-file brings it back")
-				}
+				cmdutil.NoteDropped(a, "bucket pattern", resp.GetBefore().GetBuckets(), q.Webhook.Buckets)
 				return showWebhooks(ctx, a, operator, w.Name)
 			})
 		},
 	}
-	cmd.Flags().StringVar(&tokenFile, "token-file", "", "`file` with a bearer token for the header Authorization")
-	cmd.Flags().StringVar(&caFile, "ca-file", "", "`file` with the certificate authority (CA) of the URL, in PEM; the default is the system's")
+	cmd.Flags().StringVar(&tokenFile, "token-file", "", "`file` with a bearer token for the header Authorization, or none")
+	cmd.Flags().StringVar(&caFile, "ca-file", "", "`file` with the certificate authority (CA) of the URL, in PEM; none, the default, means the system's")
 	cmd.Flags().StringSliceVar(&buckets, "buckets", nil, "the `buckets` that may subscribe, with * as a trailing wildcard; the default is all")
 	cmd.Flags().StringVar(&batch, "batch", "1", "maximum number of `events` in one request")
 	cmd.Flags().StringVar(&format, "format", "s3", "`format` of the records: s3, or minio for a receiver that was written for MinIO")
