@@ -147,6 +147,9 @@ func (q *request) factsOfConnection(facts access.Facts) access.Facts {
 	if from := q.address(); from.IsValid() {
 		facts = append(facts, access.Fact{Key: access.KeySourceIP, Value: from.String()})
 	}
+	for _, address := range q.forwardedFor {
+		facts = append(facts, access.Fact{Key: access.KeyForwardedFor, Value: address})
+	}
 	return facts
 }
 

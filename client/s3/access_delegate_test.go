@@ -515,6 +515,8 @@ func testFacts(_ *testing.T, g *granted) {
 	g.setPolicy("facts",
 		allow("office", `{"IpAddress": {"aws:SourceIp": "192.0.2.0/24"}}`), allow("tls", `{"Bool": {"aws:SecureTransport": "true"}}`),
 		allow("page", `{"StringLike": {"aws:Referer": "https://example.org/*"}}`),
+		allow("private", `{"IpAddress": {"aws:SourceIp": ["127.0.0.0/8", "::1", "10.0.0.0/8"]}}`), allow("unless-banned", "{}"),
+		`{"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "BUCKET/unless-banned", "Condition": {"IpAddress": {"aws:SourceIp": "192.0.2.7"}}}`,
 		`{"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": "BUCKET/*", "Condition": {"StringLike": {"s3:x-amz-copy-source": "facts/office"}}}`,
 		`{"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": "BUCKET/*", "Condition": {"StringEquals": {"s3:authType": "POST"}}}`,
 		`{"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "BUCKET/*", "Condition": {"StringEquals": {"s3:signatureversion": "AWS"}}}`,
@@ -533,6 +535,16 @@ func testFacts(_ *testing.T, g *granted) {
 			g.responses(w.anonymous("GET", "/facts/"+name, ""), 403, "AccessDenied")
 		}
 	}
+	for _, name := range []string{"/facts/private", "/facts/unless-banned"} { // What nobody vouches for can only restrict.
+		for _, w := range []*world{proxied, g.world} {
+			g.responses(w.anonymous("GET", name, "", "X-Forwarded-For", "10.0.0.1"), 200, "")
+			g.responses(w.anonymous("GET", name, "", "X-Forwarded-For", "192.0.2.7, 10.0.0.1"), 403, "AccessDenied")
+			g.responses(w.anonymous("GET", name, "", "X-Real-IP", "192.0.2.7"), 403, "AccessDenied")
+		}
+		g.responses(g.anonymous("GET", name, "", "X-Forwarded-For", "10.0.0.1", "Forwarded", "for=192.0.2.7"), 403, "AccessDenied")
+		g.responses(g.anonymous("GET", name, "", "X-Forwarded-For", strings.Repeat("10.0.0.1, ", 200)+"192.0.2.7"), 403, "AccessDenied")
+	}
+	g.responses(g.anonymous("GET", "/facts/private", "", "Forwarded", "for=unknown"), 403, "AccessDenied")
 	g.responses(secure.anonymous("GET", "/facts/tls", ""), 200, "")
 	g.responses(g.anonymous("GET", "/facts/page", "", "Referer", "https://example.org/a"), 200, "")
 	g.responses(g.anonymous("GET", "/facts/page", ""), 403, "AccessDenied")

@@ -46,6 +46,39 @@ func (p Proxies) ClientOf(r *http.Request) (netip.Addr, bool) {
 	return client, client.IsValid()
 }
 
+// maxUnverifiedClients bounds the addresses that UnverifiedClients takes from each header.
+const maxUnverifiedClients = 8
+
+// UnverifiedClients returns the addresses that r's forwarding headers name, and for which none of the proxies vouches.
+// They may be true or forged, so they can only restrict the request. "unknown" stands for whatever is not an address, or
+// exceeds the limit.
+func (p Proxies) UnverifiedClients(r *http.Request) (clients []string) {
+	const unknown = "unknown"
+	lists := [][]string{forwardedValues(r.Header, "X-Forwarded-For", "for")}
+	if _, isVouchedFor := p.ClientOf(r); isVouchedFor {
+		_, hops := p.findClient(r.Header)
+		lists[0] = lists[0][:len(lists[0])-1-hops]
+	} else {
+		// A proxy that sets one of these headers passes the others on as the client has sent them.
+		lists = append(lists, forwardedValues(r.Header, "", "for"), r.Header["X-Real-Ip"])
+	}
+	for _, list := range lists {
+		if excess := len(list) - maxUnverifiedClients; excess > 0 {
+			list = list[excess:] // Proxies append.
+			clients = append(clients, unknown)
+		}
+		for _, text := range list {
+			if address := parseAddress(text); address.IsValid() {
+				clients = append(clients, address.String())
+			} else if text != "" {
+				clients = append(clients, unknown)
+			}
+		}
+	}
+	slices.Sort(clients)
+	return slices.Compact(clients)
+}
+
 // findClient returns the last address in the forwarding headers that is not a trusted proxy, and the number of proxies
 // listed after it. Each proxy appends its peer's address, so any earlier entry could be forged by the client.
 func (p Proxies) findClient(h http.Header) (client netip.Addr, hops int) {
@@ -64,6 +97,7 @@ func (p Proxies) findClient(h http.Header) (client netip.Addr, hops int) {
 func (q *request) followProxy() {
 	r, cfg := q.http, &q.gateway.cfg
 	q.secure, q.isTLSProven = r.TLS != nil, r.TLS != nil
+	q.forwardedFor = cfg.TrustedProxies.UnverifiedClients(r)
 	if len(cfg.TrustedProxies) == 0 {
 		if !q.secure && !cfg.OnlyTrustedProxies {
 			schemes := forwardedValues(r.Header, "X-Forwarded-Proto", "proto")

@@ -29,7 +29,7 @@ var commands = []struct {
 	{reads, "bucket policy B"},
 	{alters, "cp -r ashlar://B/closed ashlar://OWN/copy"},
 	{alters, "snapshot restore B AT"},
-	{alters, "snapshot publish B snap published"},
+	{alters, "snapshot publish B snap published --accept-wider-access"},
 	{alters, "website publish B"},
 	{alters, "bucket fork B OWN-fork --accept-wider-access"},
 	{writes, "undelete B/" + trashed},

@@ -4,6 +4,7 @@ package policycases
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,9 +32,8 @@ func (c *cluster) testRestoreAndPublish(t *testing.T) {
 		}
 		return errorOf(clients[who].WaitPrefix(ctx, job, nil))
 	}
-	publish := func(who string) error {
-		return errorOf(clients[who].CreateBucket(ctx, "kept-shown", client.BucketChange{Shows: client.SnapshotRef{Bucket: "kept", Snapshot: "before"}}))
-	}
+	shows := client.BucketChange{Shows: client.SnapshotRef{Bucket: "kept", Snapshot: "before"}}
+	publish := func(who string) error { return errorOf(clients[who].CreateBucket(ctx, "kept-shown", shows)) }
 	wantKind(t, "a restore without history", restore("manager", ""), protocol.Unauthorized)
 	wantKind(t, "an undo snapshot without configure", restore("historian", "undo"), protocol.Unauthorized)
 	must(t, restore("historian", ""))
@@ -43,6 +43,8 @@ func (c *cluster) testRestoreAndPublish(t *testing.T) {
 
 	wantKind(t, "publishing without history", publish("manager"), protocol.Unauthorized)
 	wantKind(t, "publishing without configure", publish("historian"), protocol.Unauthorized)
+	wantKind(t, "publishing for a key that may not read the bucket", publish("both"), protocol.PreconditionFailed)
+	shows.AcceptWiderAccess = true
 	must(t, publish("both"))
 	must(t, errorOf(clients["reader"].Stat(ctx, "kept-shown", "secret/a")))
 	wantKind(t, "a read with list alone", errorOf(clients["lister"].Stat(ctx, "kept-shown", "secret/a")), protocol.Unauthorized)
@@ -63,4 +65,20 @@ func (c *cluster) testRestoreAndPublish(t *testing.T) {
 	wantKind(t, "publishing against a Deny", publish("both"), protocol.Unauthorized)
 	wantKind(t, "a switch of the website against a Deny", switchWebsite("both"), protocol.Unauthorized)
 	wantKind(t, "a copy of the past against a Deny", errorOf(clients["both"].CopyPast(ctx, "kept", "", s.At, "kept", "open/")), protocol.Unauthorized)
+
+	// A Deny that spares the publisher goes with the snapshot, also beside a policy of its own.
+	denial = strings.Replace(denial, `"Resource"`, `"Condition":{"Null":{"aws:userid":"false"}},"Resource"`, 1)
+	must(t, errorOf(c.operator.SetBucket(ctx, "kept", client.BucketChange{Settings: &client.Settings{client.PolicySetting(denial)}})))
+	own := `{"Statement":{"Effect":"Deny","Principal":"*","Action":"s3:ListBucket","Resource":"arn:aws:s3:::kept-shown"}}`
+	for _, settings := range []client.Settings{nil, {client.PolicySetting(own)}} {
+		shows.Settings = &settings
+		must(t, errorOf(c.operator.CreateBucket(ctx, "kept-shown", shows)))
+		wantKind(t, "a read against the bucket's Deny", errorOf(clients["reader"].Stat(ctx, "kept-shown", "secret/a")), protocol.Unauthorized)
+		for _, err := range clients["reader"].List(ctx, "kept-shown") {
+			if (err != nil) != (settings != nil) {
+				t.Errorf("a listing with the own settings %v: %v", settings, err)
+			}
+		}
+		must(t, errorOf(c.operator.DeleteBucket(ctx, "kept-shown")))
+	}
 }

@@ -83,8 +83,10 @@ func (a *applier) hasAccessChanged(bucket string, since protocol.Version) bool {
 }
 
 // isGuarded reports whether a bucket may deny a request that the grants of the default owner's access keys allow.
-func isGuarded(row *record.Bucket) bool {
-	return IsCreated(row) && row.Owner != "" || HasSetting(row, pb.SettingKind_SETTING_KIND_POLICY)
+func isGuarded(row *record.Bucket, level uint32) bool {
+	hasOwner := IsCreated(row) && row.Owner != ""
+	hasSource := level >= 10 && HasSetting(row, kindStandby)
+	return hasOwner || hasSource || HasSetting(row, pb.SettingKind_SETTING_KIND_POLICY)
 }
 
 // noteBucketChange updates the cluster's change markers before a bucket's row is stored, so that metaservers invalidate
@@ -96,7 +98,8 @@ func (a *applier) noteBucketChange(bucket string, row *record.Bucket) {
 	a.cluster.BucketsChanged = row.Version
 	old := a.bucketRow(bucket)
 	differs := old.Owner != row.Owner || VersionFromPB(old.AccessChanged) != VersionFromPB(row.AccessChanged)
-	if isGuarded(old) != isGuarded(row) || isGuarded(row) && differs {
+	was, is := isGuarded(old, a.level()), isGuarded(row, a.level())
+	if was != is || is && differs {
 		a.cluster.GuardsChanged = row.Version
 	}
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -16,6 +17,7 @@ func AccessRules(r Reader, bucket string, row *record.Bucket) (*access.Bucket, e
 	if IsCreated(row) {
 		rules.Owner, rules.IsVersioned = BucketOwner(row), row.Versioning != pb.Versioning_VERSIONING_OFF
 	}
+	var settings []*pb.BucketSetting
 	for _, k := range settingKinds {
 		if !k.decidesAccess || !HasSetting(row, k.kind) {
 			continue
@@ -24,12 +26,37 @@ func AccessRules(r Reader, bucket string, row *record.Bucket) (*access.Bucket, e
 		if err != nil {
 			return nil, err
 		}
-		if err := SetAccessRule(rules, bucket, &pb.BucketSetting{Kind: k.kind, Value: setting.GetValue()}); err != nil {
+		settings = append(settings, &pb.BucketSetting{Kind: k.kind, Value: setting.GetValue()})
+	}
+	setAccessRules(rules, bucket, settings)
+	return rules, nil
+}
+
+// setAccessRules applies all settings of a bucket to its rules. Until its promotion, a replica is also limited by the
+// settings of its source. If the source's policy is hidden from the replication, only operators have access.
+func setAccessRules(rules *access.Bucket, bucket string, settings []*pb.BucketSetting) {
+	setRulesOrDenyAll(rules, bucket, settings)
+	if !rules.IsStandby {
+		return
+	}
+	var standby pb.Standby
+	at := slices.IndexFunc(settings, func(s *pb.BucketSetting) bool { return s.Kind == kindStandby })
+	_ = standby.UnmarshalVT(settings[at].Value) // If it is malformed, the rules deny everything already.
+	var source access.Bucket
+	setRulesOrDenyAll(&source, bucket, standby.GetSource().GetSettings())
+	if slices.Contains(standby.Unknown, pb.SettingKind_SETTING_KIND_POLICY) {
+		source.Policy = access.DenyUnknown()
+	}
+	rules.LimitBySource(&source)
+}
+
+func setRulesOrDenyAll(rules *access.Bucket, bucket string, settings []*pb.BucketSetting) {
+	for _, s := range settings {
+		if SetAccessRule(rules, bucket, s) != nil {
 			rules.Policy = access.DenyAll()
-			break
+			return
 		}
 	}
-	return rules, nil
 }
 
 // SetAccessRule changes rules as the setting s would. It fails if the value is invalid.
@@ -174,11 +201,11 @@ func findBucketInfo(r Reader, c *record.Cluster, bucket string) (*pb.BucketInfo,
 // protocol.GatewayBucket; "" for any other name.
 func SubjectOfOld(name string) string { return subjectOfOld(protocol.GatewayBucket, name) }
 
-// GuardedBuckets returns the names of the buckets that have a bucket policy or a non-default owner. Every change to
-// this set, or to these buckets' access rules, advances record.Cluster.GuardsChanged.
+// GuardedBuckets returns the names of the buckets that have a bucket policy, a non-default owner or a source at another
+// site. Every change to this set, or to these buckets' access rules, advances record.Cluster.GuardsChanged.
 func GuardedBuckets(r Reader) (names []string, err error) {
 	err = scanRows(r, []byte{tableBuckets}, func(key []byte, row *record.Bucket) bool {
-		if isGuarded(row) {
+		if isGuarded(row, FeatureLevel) {
 			names = append(names, string(key[1:]))
 		}
 		return true

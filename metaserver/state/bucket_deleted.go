@@ -258,11 +258,6 @@ func FindFormerAccess(r Reader, c *record.Cluster, bucket string, at *pb.Version
 		return former, a.err
 	}
 	former.Rules = &access.Bucket{Owner: BucketOwner(d.Row), IsVersioned: HasVersioning(d.Row)}
-	for _, s := range d.Settings {
-		if SetAccessRule(former.Rules, bucket, s) != nil {
-			former.Rules.Policy = access.DenyAll()
-			break
-		}
-	}
+	setAccessRules(former.Rules, bucket, d.Settings)
 	return former, a.err
 }

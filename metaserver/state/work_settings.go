@@ -111,6 +111,9 @@ func (a *applier) putSettings(q *record.PutSettings) *record.Result {
 	if a.level() >= pointintime.Level && before.FeatureLevel < pointintime.Level {
 		a.beginGaps()
 	}
+	if a.level() >= 10 && before.FeatureLevel < 10 {
+		a.cluster.GuardsChanged = a.cluster.BucketsChanged // Replicas count as guarded from now on.
+	}
 	if wider {
 		a.recomputeLayout(LayoutRedundancy, 0, before.Redundancy)
 	}

@@ -185,6 +185,9 @@ func (d Decision) String() string {
 	case ByKeyPolicy:
 		return fmt.Sprintf("%s of the key's policy %s", d.Statement, effect)
 	case ByBucketPolicy:
+		if d.Statement.isOfSource {
+			return fmt.Sprintf("%s of the policy of this replica's source %s", d.Statement, effect)
+		}
 		return fmt.Sprintf("%s of the bucket's policy %s", d.Statement, effect)
 	case ByBucketACL:
 		return fmt.Sprintf("the entry %s of the bucket's ACL %s", entry, effect)
@@ -261,6 +264,8 @@ type evaluation struct {
 	isSelf bool
 	// hidesLocalNames makes condition keys with tenant-chosen values, such as aws:username, evaluate as missing.
 	hidesLocalNames bool
+	// forwardedFor, if set, is the value of aws:SourceIp.
+	forwardedFor string
 }
 
 // isGuest reports whether a user or a role accesses a resource of another owner.
@@ -500,14 +505,33 @@ func (s *Statement) isForEverybody() bool { return slices.Contains(s.principals,
 
 // isFor reports whether the statement's Principal matches p. Naming only p's tenant is a match only if byOwner is set.
 func (s *Statement) isFor(p *Principal, byOwner bool) bool {
+	if s.isOfSource && p.IsOperator() {
+		return false
+	}
 	return s.principals == nil || slices.ContainsFunc(s.principals, func(n principalName) bool {
 		return n == principalName{} || byOwner && n.isOwnerOf(p) || p.isNamedBy(n, s.Denies)
 	})
 }
 
-// matches reports whether the statement is about the request. For a prefix, an Allow must hold for all objects,
-// and it is enough that a Deny may hold for one. With IsAnyName, it is the reverse.
+// matches reports whether the statement is about the request: an Allow from all of its addresses, and a Deny from any.
 func (e *evaluation) matches(s *Statement) bool {
+	matches := e.matchesAtAddress(s)
+	if !s.usesAddress || matches == s.Denies {
+		return matches
+	}
+	for _, address := range e.p.Facts.Values(KeyForwardedFor) {
+		forwarded := *e
+		forwarded.forwardedFor = address
+		if forwarded.matchesAtAddress(s) != matches {
+			return !matches
+		}
+	}
+	return matches
+}
+
+// matchesAtAddress is matches for one value of aws:SourceIp. For a prefix, an Allow must hold for all objects,
+// and it is enough that a Deny may hold for one. With IsAnyName, it is the reverse.
+func (e *evaluation) matchesAtAddress(s *Statement) bool {
 	partly := s.Denies != e.q.IsAnyName
 	switch {
 	case e.role != nil:

@@ -1047,12 +1047,14 @@ func (x *BucketChange) GetCompression() Compression {
 
 // BucketCreateRequest makes a bucket that exists even without objects.
 type BucketCreateRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Call          *Call                  `protobuf:"bytes,1,opt,name=call,proto3" json:"call,omitempty"`
-	Bucket        string                 `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	Change        *BucketChange          `protobuf:"bytes,3,opt,name=change,proto3" json:"change,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Call   *Call                  `protobuf:"bytes,1,opt,name=call,proto3" json:"call,omitempty"`
+	Bucket string                 `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Change *BucketChange          `protobuf:"bytes,3,opt,name=change,proto3" json:"change,omitempty"`
+	// With change.shows: publish even if somebody can then read objects that they cannot read in the snapshot's bucket.
+	AcceptWiderAccess bool `protobuf:"varint,4,opt,name=accept_wider_access,json=acceptWiderAccess,proto3" json:"accept_wider_access,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *BucketCreateRequest) Reset() {
@@ -1104,6 +1106,13 @@ func (x *BucketCreateRequest) GetChange() *BucketChange {
 		return x.Change
 	}
 	return nil
+}
+
+func (x *BucketCreateRequest) GetAcceptWiderAccess() bool {
+	if x != nil {
+		return x.AcceptWiderAccess
+	}
+	return false
 }
 
 // BucketForkRequest creates to_bucket, and starts a job that gives it the objects of bucket. Its response is CopyPrefixAnswer.
@@ -2221,11 +2230,12 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\r_feed_keep_msB\r\n" +
 	"\v_block_sizeB\x11\n" +
 	"\x0f_cut_by_contentB\x0e\n" +
-	"\f_compression\"\x83\x01\n" +
+	"\f_compression\"\xb3\x01\n" +
 	"\x13BucketCreateRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12/\n" +
-	"\x06change\x18\x03 \x01(\v2\x17.ashlar.v1.BucketChangeR\x06change\"\xad\x02\n" +
+	"\x06change\x18\x03 \x01(\v2\x17.ashlar.v1.BucketChangeR\x06change\x12.\n" +
+	"\x13accept_wider_access\x18\x04 \x01(\bR\x11acceptWiderAccess\"\xad\x02\n" +
 	"\x11BucketForkRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\"\n" +

@@ -8,13 +8,13 @@ var atPromotion = carriedOnly("at the promotion", "run `ashlar replicate promote
 var Replicate = &Path{
 	Name: "replicate",
 	Bucket: BucketVerdicts{
-		BucketOwner:       atPromotion,
+		BucketOwner:       carried,
 		Versioning:        carried,
 		ObjectLock:        carried,
 		DefaultRetention:  carried,
 		PublicAccessBlock: atPromotion,
 		Ownership:         atPromotion,
-		Policy:            atPromotion,
+		Policy:            carriedOnly("at the promotion, though a Deny applies at once", atPromotion.Advice),
 		BucketACL:         atPromotion,
 		CORS:              atPromotion,
 		Website:           carriedOnly("at the promotion, if it would not show an unpublished draft", "run `ashlar website publish`, and promote again"),

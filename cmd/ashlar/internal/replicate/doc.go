@@ -25,9 +25,10 @@
 //   - Direction: no bucket replicates from its own standby, and a failback deletes only versions that had been
 //     replicated to the current source (direction.go).
 //   - The source destroys nothing at the target: deletes by version id are replicated only with Purge, and all other
-//     changes leave the old data in the target's versions or trash. Before a promotion, none of the source's policies,
-//     lifecycle rules, ACLs, owners or keys has an effect. Replication takes over no bucket that has objects, and stops
-//     for a bucket whose source has been rolled back.
+//     changes leave the old data in the target's versions or trash. Before a promotion, none of the source's Allow
+//     statements, lifecycle rules, ACLs or keys has an effect. Replication takes over no bucket that has objects, and
+//     stops for a bucket whose source has been rolled back.
+//   - No more open: from its creation, a replica has its source's owner, and is limited by its Deny statements.
 //   - Same rights: a user's key becomes valid only if the user, its groups and their policies are as at the source.
 //   - Conflicts: an object that was written at the target is replaced, hidden or deleted only on request.
 //   - Buckets are isolated: an error in one never stops another.

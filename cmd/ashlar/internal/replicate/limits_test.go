@@ -18,6 +18,7 @@ func TestPromotionAboveQuota(t *testing.T) {
 	startSites(t).with("above quota", client.BucketChange{Owner: new("finance")}, func(s *sites) {
 		s.put(s.source, "a", "more than the quota")
 		s.runWithKeys(Config{Source: s.withKey(&pb.KeyCreateRequest{Grants: grants(access.Replicate, access.Secrets)})})
+		s.set(s.target, client.BucketChange{Owner: new("default")}) // as release 0.9 has left its copies
 		promote := func(quota uint64) (failed []LeftOut, owner string) {
 			_, _, err := admin.New(s.target).SetLimit(s.Context(), identities.OwnerLimit("finance"), func(l *pb.Limit) { l.QuotaBytes = quota })
 			s.must(err)

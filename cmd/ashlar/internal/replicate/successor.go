@@ -30,10 +30,11 @@ func (b *bucket) checkSuccessor(ctx context.Context) error {
 		holder = client.BucketFromWire(target.standby.GetSource())
 	}
 	wasHandedOver := source.standby.GetPromoted() && isShared(source.standby, carry.BucketOwner, holder)
-	if carry.BucketOwner.Has(holder) && !carry.BucketOwner.Same(source.Bucket, holder) && !wasHandedOver {
+	hasOwner := isDormant || carry.BucketOwner.Has(holder)
+	if hasOwner && !carry.BucketOwner.Same(source.Bucket, holder) && !wasHandedOver {
 		return refuse("bucket %s has objects of owner %q here, and belongs to %q at the source; exclude it, delete it here, "+
 			"or hand it over with all that it holds: `ashlar bucket set %[1]s --owner %[3]s`", b.name,
-			holder.Owner, cmp.Or(source.Owner, protocol.DefaultOwner))
+			cmp.Or(holder.Owner, protocol.DefaultOwner), cmp.Or(source.Owner, protocol.DefaultOwner))
 	}
 	b.succeeds = isNew && b.rejoins() && !isDormant
 	return nil

@@ -55,7 +55,7 @@ func (p *ConsolePort) URL() string { return p.url }
 // Logger.
 func (p *ConsolePort) Start(ctx context.Context, cfg web.Config, history *overview.History) (*console.Console, error) {
 	cfg.URL, cfg.Logger = p.url, p.scheme.S3.Logger
-	cfg.ProxiedClient = p.scheme.S3.TrustedProxies.ClientOf
+	cfg.TrustedProxies = p.scheme.S3.TrustedProxies
 	c, err := console.New(cfg, history)
 	if err != nil {
 		return nil, err

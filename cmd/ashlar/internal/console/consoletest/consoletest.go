@@ -92,11 +92,11 @@ func Start(t testing.TB, opts ...ashlartest.Option) *Console {
 	Must(t, err)
 	c.Connection = client.Config{Endpoints: cluster.Endpoints(), TLS: operator, AttemptTimeout: attempt}
 	c.Config = web.Config{
-		ProxiedClient: proxies.ClientOf,
-		Blockservers:  nodes,
-		Served:        traffic.Count,
-		TrackLoad:     gateway.TrackLoad,
-		Client:        c.Client, URL: c.URL, S3: web.Gateway{Endpoint: c.S3},
+		TrustedProxies: proxies,
+		Blockservers:   nodes,
+		Served:         traffic.Count,
+		TrackLoad:      gateway.TrackLoad,
+		Client:         c.Client, URL: c.URL, S3: web.Gateway{Endpoint: c.S3},
 		Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
 		OpenWithKey: func(ctx context.Context, key access.Key) (*client.Client, error) {
 			own := c.Connection

@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"time"
 
@@ -108,9 +107,9 @@ type Config struct {
 	// URL is where browsers reach the console, such as https://host1:7490. Without TLS, its host is the only DNS name
 	// that is served beside localhost.
 	URL string
-	// ProxiedClient returns the address for which a trusted proxy has sent a request. It may be nil.
-	ProxiedClient func(*http.Request) (netip.Addr, bool)
-	Logger        *slog.Logger
+	// TrustedProxies are the reverse proxies whose forwarded headers are believed.
+	TrustedProxies s3.Proxies
+	Logger         *slog.Logger
 	// CheckTimeout bounds the check of a sign-in before each page, and is Request.Timeout; 0 means defaultCheckTimeout.
 	// No other wait for the cluster is shorter (Request.Stretch).
 	CheckTimeout time.Duration

@@ -170,10 +170,8 @@ func (s *Server) signOut(r *Request) error {
 }
 
 func (s *Server) clientAddress(r *http.Request) netip.Addr {
-	if s.cfg.ProxiedClient != nil {
-		if from, ok := s.cfg.ProxiedClient(r); ok {
-			return from
-		}
+	if from, ok := s.cfg.TrustedProxies.ClientOf(r); ok {
+		return from
 	}
 	from, _ := netip.ParseAddrPort(r.RemoteAddr)
 	return from.Addr()
