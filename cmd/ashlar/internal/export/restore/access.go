@@ -56,11 +56,11 @@ func (b *bucket) prepare(ctx context.Context) error {
 		}
 		return b.close(ctx)
 	}
+	// An existing bucket keeps its settings. So it is closed only if the end of the import brings it no other ones.
 	differing := differingAccess(b.source, b.here)
-	// An unused bucket may take the export's access settings, unless it has some of its own.
-	isUnused := usage.Total.Objects == 0 && !slices.ContainsFunc(differing, func(p *carry.BucketProperty) bool { return p.Has(b.here) })
+	lacksSetting := slices.ContainsFunc(lastSettings(), func(p *carry.BucketProperty) bool { return p.Has(b.source) && !p.Has(b.here) })
 	isComplete := b.exported.Versions == 0 && len(carry.Export.Bucket.Missing(b.source, b.here)) == 0
-	if b.wasEmpty && !isComplete && (isUnused || len(differing) == 0 && !b.isRenamed()) {
+	if b.wasEmpty && !isComplete && len(differing) == 0 && !lacksSetting && !b.isRenamed() {
 		return b.close(ctx)
 	}
 	return b.checkBucketInUse(differing)
@@ -97,13 +97,24 @@ func (b *bucket) checkWritable(ctx context.Context) error {
 
 // checkBucketInUse refuses a bucket that cannot hold the versions, or might give more access to them than the source.
 func (b *bucket) checkBucketInUse(differing []*carry.BucketProperty) error {
+	newBucket := "import --into a new bucket"
+	if b.wasEmpty {
+		newBucket = fmt.Sprintf("run `ashlar bucket rm %s` to get all settings of the export", b.name)
+	}
 	for _, p := range []*carry.BucketProperty{carry.Versioning, carry.ObjectLock} {
 		if p.Has(b.source) && !p.Has(b.here) {
-			return protocol.Errorf(protocol.Conflict, "the bucket is in use, and lacks the %s that the export needs; "+
-				"turn that on with `ashlar bucket set`, or import --into a new bucket", p.Name)
+			return protocol.Errorf(protocol.Conflict, "the bucket exists, and lacks the %s that the export needs; "+
+				"turn that on with `ashlar bucket set`, or %s", p.Name, newBucket)
 		}
 	}
-	names := namesOf(differing)
+	var names, narrower []string
+	for _, p := range differing {
+		if b.isNarrowerHere(p) {
+			narrower = append(narrower, p.Name)
+		} else {
+			names = append(names, p.Name)
+		}
+	}
 	if b.isRenamed() {
 		names = append(names, "name")
 	}
@@ -111,13 +122,30 @@ func (b *bucket) checkBucketInUse(differing []*carry.BucketProperty) error {
 		names = append(names, "role as a replica")
 	}
 	if len(names) > 0 && !b.AcceptWiderAccess {
-		return protocol.Errorf(protocol.Conflict, "the bucket is in use, and differs from the export in its %s, so other clients might get access; "+
-			"import --into a new bucket, or with --accept-wider-access", strings.Join(names, ", "))
+		return protocol.Errorf(protocol.Conflict, "the bucket exists, and differs from the export in its %s, so other clients might get access; "+
+			"%s, or import with --accept-wider-access", strings.Join(names, ", "), newBucket)
+	}
+	if len(narrower) > 0 {
+		b.warn(export.Entry{}, "the bucket keeps its own %s, and so allows less than the exported one", strings.Join(narrower, ", "))
 	}
 	if carry.Lifecycle.Has(b.here) {
 		b.warn(export.Entry{}, "the bucket is in use, so its lifecycle rules apply to the restored versions too; their days count from now")
 	}
 	return nil
+}
+
+// isNarrowerHere reports whether an access setting that differs from the export's certainly allows no more.
+func (b *bucket) isNarrowerHere(p *carry.BucketProperty) bool {
+	switch p {
+	case carry.PublicAccessBlock:
+		return !p.Has(b.source)
+	case carry.BucketACL:
+		return !p.Has(b.here)
+	case carry.Policy:
+		policy, err := access.ParseBucketPolicy(b.policyOfSource().Value, b.name)
+		return !p.Has(b.here) && err == nil && !policy.HasDeny()
+	}
+	return false
 }
 
 func namesOf[T any](properties []*carry.Property[T]) (names []string) {

@@ -21,6 +21,7 @@ import (
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/integration/twins"
+	"github.com/ashlar/ashlar/internal/backup/carry"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -44,6 +45,7 @@ func TestImport(t *testing.T) {
 	run("history", testHistoryInUse)
 	run("renamed", testEarlierRunIntoAnotherBucket)
 	run("empty", testEmptyBucket)
+	run("emptied", testEmptiedBucketKeepsItsSettings)
 	run("catalog", testDamagedCatalog)
 	run("edited", testEditedManifest)
 	run("old-keys", testOldKeys)
@@ -247,8 +249,10 @@ func testEmptyBucket(b *bed) {
 	b.create(client.BucketChange{Owner: new("carol")})
 	b.export()
 	b.must(b.to.CreateBucket(b.Context(), b.bucket, client.BucketChange{BlockSize: new(256 << 10)}))
+	b.expectImport(Config{}, 0, "ashlar bucket rm")
+	b.must(b.to.SetBucket(b.Context(), b.bucket, client.BucketChange{Owner: new("carol")}))
 	if b.expectImport(Config{}, 0); describe().Owner != "carol" || describe().BlockSize != 256<<10 {
-		b.Errorf("a prepared bucket must get its owner, and keep its own settings: %+v", describe())
+		b.Errorf("a prepared bucket must keep its own settings: %+v", describe())
 	}
 	before := describe().Version
 	if b.expectImport(Config{}, 0); describe().Version != before {
@@ -261,6 +265,24 @@ func testEmptyBucket(b *bed) {
 	b.must(b.to.SetBucket(b.Context(), b.bucket, client.BucketChange{Settings: &client.Settings{client.PolicySetting(
 		`{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject*","Resource":"` + arnOf(b.bucket) + `/*"}]}`)}}))
 	b.expectImport(Config{AcceptWiderAccess: true}, 0, "unauthorized")
+}
+
+func testEmptiedBucketKeepsItsSettings(b *bed) {
+	ctx := b.Context()
+	cors := client.Setting{Kind: pb.SettingKind_SETTING_KIND_CORS, Value: []byte("[]")}
+	b.create(client.BucketChange{Settings: new(append(*b.publicPolicy(), cors))})
+	b.put(b.from, "a", "1")
+	b.export()
+	b.expectImport(Config{}, 1)
+	for _, p := range []*carry.BucketProperty{carry.CORS, carry.Policy} {
+		b.must(b.to.SetBucket(ctx, b.bucket, carry.Change(client.Bucket{}, p)))
+		b.must(nil, b.to.Delete(ctx, b.bucket, "a"))
+		b.expectImport(Config{Places: []s3.ImportPlace{{Bucket: b.bucket, Prefix: "a"}}}, 1)
+		if here, err := b.to.Bucket(ctx, b.bucket, carry.AllSettings()); err != nil || p.Has(here) {
+			b.Errorf("the import has brought back the %s: %v", p.Name, err)
+		}
+		b.must(b.to.SetBucket(ctx, b.bucket, client.BucketChange{Settings: &client.Settings{cors}}))
+	}
 }
 
 func testEditedManifest(b *bed) {
