@@ -101,3 +101,16 @@ func TestBackupsForAChangeBackOff(t *testing.T) {
 		t.Error("another change does not end the backoff")
 	}
 }
+
+func TestRevocationsInARowCauseFewBackups(t *testing.T) {
+	now := time.Unix(1_000_000, 0)
+	p := pace{every: time.Hour, led: now}
+	p.noteEnd(now.Add(-time.Minute), now, nil)
+	if now = now.Add(time.Minute); !p.isDueAfter(api.AccessEnded, now) {
+		t.Error("the first revocation waits")
+	}
+	p.noteEnd(now.Add(-time.Minute), now, nil)
+	if p.isDueAfter(api.AccessEnded, now.Add(9*time.Minute)) || !p.isDueAfter(api.AccessEnded, now.Add(10*time.Minute)) {
+		t.Error("the next one does not wait ten times as long as a backup takes")
+	}
+}

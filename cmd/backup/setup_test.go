@@ -5,11 +5,15 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/inventory"
 	"github.com/ashlar/ashlar/integration/servers"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // TestNewNodeGetsABackup: nobody asks for these backups, and none is due by time.
@@ -56,4 +60,38 @@ func TestBackupFromBeforeARestoreStays(t *testing.T) {
 		t.Fatalf("the oldest backup is %s, not %s", oldest.Version, before.Version)
 	}
 	s.must(saveBackup(t.Context(), sources, before, filepath.Join(s.dir, "again")))
+}
+
+// TestARestoreUndoesNoRevocation: nobody asks for the backups after the first, and none is due by time.
+func TestARestoreUndoesNoRevocation(t *testing.T) {
+	tier.Need(t, tier.CI)
+	s := newSite(t)
+	ctx, operator := t.Context(), admin.New(s.c)
+	for _, id := range []string{"revoked", "rotated"} {
+		_, err := operator.ImportKey(ctx, &pb.KeyImportRequest{Id: id, Secret: "leaked", Grants: []*pb.Grant{{Verbs: uint32(access.Read)}}})
+		s.must(err)
+	}
+	s.backUp()
+	awaitBackup := func(err error) {
+		s.must(err)
+		wait.Until(t, "a backup of the change, and no further one", func() bool {
+			change, err := s.meta.BackupSetupChange()
+			return err == nil && change == ""
+		})
+	}
+	awaitBackup(operator.RevokeKey(ctx, "revoked"))
+	rotated, err := operator.RotateKey(ctx, "rotated", 0)
+	awaitBackup(err)
+	awaitBackup(operator.RevokeCertificate(ctx, protocol.ID{1}))
+	s.stop()
+	s.rebuild(2)
+	defer s.stop()
+	s.must(s.meta.ReadState(ctx, func(r state.Reader) error {
+		key, _ := state.FindKey(r, "rotated")
+		isRevoked, err := state.IsRevoked(r, protocol.ID{1})
+		if !isRevoked || state.CheckNotRevoked(r, "revoked") == nil || key.GetVersion().GetCounter() != rotated.GetKey().GetVersion().GetCounter() {
+			t.Errorf("the restore has undone something; the certificate is revoked: %t", isRevoked)
+		}
+		return err
+	}))
 }

@@ -68,10 +68,10 @@ type Backup struct {
 	ReadBackPosition uint64
 	ReadBackDue      time.Time
 
-	// These fields are empty in backups made by earlier releases. setup and authority come from BackupSetup. disks
-	// lists some of the disks that store the backup's manifest, and missed lists some of the nodes that were
+	// These fields are empty in backups made by earlier releases. setup, authority and revocations come from BackupSetup.
+	// disks lists some of the disks that store the backup's manifest, and missed lists some of the nodes that were
 	// unreachable. Both lists are space-separated.
-	setup, authority, disks, missed string
+	setup, authority, revocations, disks, missed string
 }
 
 // The keys of the user metadata of protocol.LatestBackup.
@@ -81,6 +81,7 @@ const (
 	baselineDigestMetadata  = "baseline-digest"
 	setupMetadata           = "setup"
 	authorityMetadata       = "authority"
+	revocationsMetadata     = "revocations"
 	disksMetadata           = "disks"
 	missedMetadata          = "missed-nodes"
 	plainBytesMetadata      = "plain-bytes"
@@ -93,7 +94,7 @@ const (
 func (b Backup) UserMetadata() map[string]string {
 	return map[string]string{
 		recoveryKeyMetadata: b.RecoveryKey, baselineVersionMetadata: b.Baseline.Version.String(), baselineDigestMetadata: b.Baseline.Digest.String(),
-		setupMetadata: b.setup, authorityMetadata: b.authority, disksMetadata: b.disks, missedMetadata: b.missed,
+		setupMetadata: b.setup, authorityMetadata: b.authority, disksMetadata: b.disks, missedMetadata: b.missed, revocationsMetadata: b.revocations,
 		plainBytesMetadata: strconv.FormatUint(b.PlainBytes, 10), storedBytesMetadata: strconv.FormatUint(b.StoredBytes, 10),
 		readBackMetadata: strconv.FormatUint(b.ReadBackPosition, 10), readBackDueMetadata: b.ReadBackDue.UTC().Format(time.RFC3339Nano),
 	}
@@ -119,6 +120,8 @@ func LastBackup(r state.Reader) (Backup, error) {
 			b.setup = m.GetValue()
 		case authorityMetadata:
 			b.authority = m.GetValue()
+		case revocationsMetadata:
+			b.revocations = m.GetValue()
 		case disksMetadata:
 			b.disks = m.GetValue()
 		case missedMetadata:

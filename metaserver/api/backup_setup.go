@@ -15,6 +15,9 @@ import (
 // maxListed bounds each list in the description of a backup, which must fit into protocol.MaxUserMetadata.
 const maxListed = 64
 
+// AccessEnded is the result of [BackupSetup.Change] if only keys, identities or certificates call for a backup.
+const AccessEnded = "access has ended"
+
 // BackupSetup is the configuration that determines whether a backup can be found and decrypted: the nodes and their
 // disks, the encryption, the recovery key, the CA and the recovery generation (epoch). When it changes, the cluster
 // needs a new backup.
@@ -80,8 +83,17 @@ func (s BackupSetup) Describe(b *Backup, stored, missed []uint32) {
 			silent = append(silent, strconv.Itoa(i+1))
 		}
 	}
-	b.setup, b.authority = s.digest, s.heldAuthority
+	b.setup, b.authority, b.revocations = s.digest, s.heldAuthority, s.describeRevocations()
 	b.disks, b.missed = strings.Join(disks[:min(len(disks), maxListed)], " "), strings.Join(silent[:min(len(silent), maxListed)], " ")
+}
+
+// describeRevocations returns a text that changes whenever a key, an identity or a certificate may have lost access. A
+// restore of an older backup would give that access back.
+func (s BackupSetup) describeRevocations() string {
+	if s.row.GetKeyEnded() == nil && state.CountRevocations(s.row) == 0 {
+		return ""
+	}
+	return fmt.Sprint(state.VersionFromPB(s.row.GetKeyEnded()), " ", state.CountRevocations(s.row))
 }
 
 // Change returns a fingerprint of the current configuration if it calls for a newer backup than last, and enough nodes
@@ -98,10 +110,16 @@ func (s BackupSetup) Change(last Backup, responds func(protocol.NodeID) bool) st
 			changed = changed || slices.Contains(missed, strconv.Itoa(i+1))
 		}
 	}
-	if !changed || responding < max(s.row.GetSettings().GetQuorum(), 1) {
+	hasEndedAccess := last.revocations != s.describeRevocations()
+	switch {
+	case responding < max(s.row.GetSettings().GetQuorum(), 1):
 		return ""
+	case changed:
+		return fmt.Sprint(s.digest, s.heldAuthority, responding)
+	case hasEndedAccess:
+		return AccessEnded
 	}
-	return fmt.Sprint(s.digest, s.heldAuthority, responding)
+	return ""
 }
 
 // whyUnusable returns why b cannot be restored, as the end of a sentence, or "" if it can.
