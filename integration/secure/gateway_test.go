@@ -170,7 +170,7 @@ func TestGatewayJoins(t *testing.T) {
 // without a token. One that was revoked meanwhile, or whose certificate has expired, stays out.
 func TestGatewaysThatAreGoneLeaveNoKey(t *testing.T) {
 	j := startJoined(t, "")
-	forget := "ashlar s3 forget $(hostname)/" + j.hosts["web"].Address + ":7480; "
+	unrecord := "ashlar rm ashlar.s3/gateway/$(hostname)/" + j.hosts["web"].Address + ":7480; "
 	for _, name := range []string{"off", "revoked", "expired"} {
 		var err error
 		j.hosts[name], err = j.network.Add(name)
@@ -178,11 +178,11 @@ func TestGatewaysThatAreGoneLeaveNoKey(t *testing.T) {
 		j.start(name, j.line+j.tokenFlag("gateway"))
 		j.awaitSuccess("grep -q 'serves S3 clients' " + name + ".log")
 		j.kills[name]()
-		forget += "ashlar s3 forget $(hostname)/" + j.hosts[name].Address + ":7480; "
+		unrecord += "ashlar rm ashlar.s3/gateway/$(hostname)/" + j.hosts[name].Address + ":7480; "
 	}
 	revoked := strings.Fields(j.must("ashlar key list | grep 'gateway " + j.hosts["revoked"].Address + " '"))[0]
 	j.check(j.network.Isolate(j.hosts["web"]))
-	_, _ = j.try(forget) // A gateway that ran only for a moment has no record.
+	_, _ = j.try(unrecord) // as at a clean stop; a gateway that ran only for a moment has no record
 	j.awaitSuccess("while ashlar key list | grep -q ' gateway '; do sleep 5; done")
 	if keys := j.gatewayKeys(); len(keys) > 0 {
 		t.Fatalf("the gateways have the keys %q", keys)
@@ -202,6 +202,19 @@ func TestGatewaysThatAreGoneLeaveNoKey(t *testing.T) {
 			t.Errorf("the gateway %s must fail with %q: %v: %s", name, says, err, out)
 		}
 	}
+}
+
+func TestAForgottenGatewayNeedsANewToken(t *testing.T) {
+	j := startJoined(t, "")
+	id := "$(hostname)/" + j.hosts["web"].Address + ":7480"
+	j.awaitSuccess("ashlar stat ashlar.s3/gateway/" + id)
+	j.kills["web"]()
+	j.must("ashlar cp ashlar.s3/gateway/" + id + " ashlar.s3/gateway/moved/10.0.0.1:7480")
+	j.must("ashlar s3 forget moved/10.0.0.1:7480 2>&1 | grep 'stays valid'")
+	j.must("ashlar s3 forget " + id + " 2>&1 | grep 'is revoked'")
+	j.wantRefused("", "was revoked")
+	j.start("web", j.line+j.tokenFlag("gateway"))
+	j.awaitServing()
 }
 
 // addAdminAddress returns a login file that remembers one more metaserver.

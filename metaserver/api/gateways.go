@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -52,8 +53,36 @@ func (a *API) listGateways(ctx context.Context, q *pb.GatewaysRequest) (*pb.Gate
 		if err != nil {
 			return nil, err
 		}
-		return a.gateways.add(&sender, q, records, group, time.Now())
+		ans, err := a.gateways.add(&sender, q, records, group, time.Now())
+		if err != nil {
+			return nil, err
+		}
+		if ans.WantsRecord || slices.Contains(records, report.Id) {
+			ans.RecordKey, err = findUnrecordedKey(r, report.Id, sender.Key)
+		}
+		return ans, err
 	})
+}
+
+// findUnrecordedKey returns keyID if that key was made for a gateway, and the gateway's record does not name it.
+func findUnrecordedKey(r state.Reader, gatewayID, keyID string) (string, error) {
+	key, err := state.FindKey(r, keyID)
+	if err != nil && protocol.KindOf(err) != protocol.NotFound {
+		return "", err
+	}
+	if !key.OfGateway {
+		return "", nil
+	}
+	found, err := state.LookupObject(r, &pb.LookupRequest{Bucket: protocol.GatewayBucket, Name: gatewayrecord.Prefix + gatewayID})
+	if err != nil && protocol.KindOf(err) != protocol.NotFound {
+		return "", err
+	}
+	for _, m := range found.GetObject().GetUserMetadata() {
+		if m.GetKey() == gatewayrecord.KeyField && m.GetValue() == keyID {
+			return "", nil
+		}
+	}
+	return keyID, nil
 }
 
 // listGatewayRecords returns the ids of at most maxGateways gateways that should be running.

@@ -221,7 +221,9 @@ type GatewaysAnswer struct {
 	// To a separate gateway: the gateway with this id was replaced or is gone, so it is to delete that record.
 	Replaces string `protobuf:"bytes,1111,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	// To a separate gateway: Prometheus scrapes the leader, so the next report is to have the gateway's metrics.
-	WantsMetrics  bool `protobuf:"varint,1185,opt,name=wants_metrics,json=wantsMetrics,proto3" json:"wants_metrics,omitempty"`
+	WantsMetrics bool `protobuf:"varint,1185,opt,name=wants_metrics,json=wantsMetrics,proto3" json:"wants_metrics,omitempty"`
+	// If set, the gateway is to write its record, with this id of its key.
+	RecordKey     string `protobuf:"bytes,1310,opt,name=record_key,json=recordKey,proto3" json:"record_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -284,6 +286,13 @@ func (x *GatewaysAnswer) GetWantsMetrics() bool {
 	return false
 }
 
+func (x *GatewaysAnswer) GetRecordKey() string {
+	if x != nil {
+		return x.RecordKey
+	}
+	return ""
+}
+
 var File_wire_gateway_proto protoreflect.FileDescriptor
 
 const file_wire_gateway_proto_rawDesc = "" +
@@ -306,12 +315,15 @@ const file_wire_gateway_proto_rawDesc = "" +
 	"\tbad_links\x18\xd6\b \x03(\v2\x0f.ashlar.v1.LinkR\bbadLinks\x12 \n" +
 	"\vis_separate\x18\xd7\b \x01(\bR\n" +
 	"isSeparate\x12\x19\n" +
-	"\ametrics\x18\xa1\t \x01(\fR\ametrics\"\xa7\x01\n" +
+	"\ametrics\x18\xa1\t \x01(\fR\ametrics\"\xc7\x01\n" +
 	"\x0eGatewaysAnswer\x12.\n" +
 	"\bgateways\x18\x01 \x03(\v2\x12.ashlar.v1.GatewayR\bgateways\x12\"\n" +
 	"\fwants_record\x18\xd6\b \x01(\bR\vwantsRecord\x12\x1b\n" +
 	"\breplaces\x18\xd7\b \x01(\tR\breplaces\x12$\n" +
-	"\rwants_metrics\x18\xa1\t \x01(\bR\fwantsMetricsB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
+	"\rwants_metrics\x18\xa1\t \x01(\bR\fwantsMetrics\x12\x1e\n" +
+	"\n" +
+	"record_key\x18\x9e\n" +
+	" \x01(\tR\trecordKeyB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
 
 var (
 	file_wire_gateway_proto_rawDescOnce sync.Once

@@ -233,6 +233,15 @@ func (m *GatewaysAnswer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.RecordKey) > 0 {
+		i -= len(m.RecordKey)
+		copy(dAtA[i:], m.RecordKey)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.RecordKey)))
+		i--
+		dAtA[i] = 0x51
+		i--
+		dAtA[i] = 0xf2
+	}
 	if m.WantsMetrics {
 		i--
 		if m.WantsMetrics {
@@ -374,6 +383,10 @@ func (m *GatewaysAnswer) SizeVT() (n int) {
 	}
 	if m.WantsMetrics {
 		n += 3
+	}
+	l = len(m.RecordKey)
+	if l > 0 {
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -992,6 +1005,38 @@ func (m *GatewaysAnswer) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.WantsMetrics = bool(v != 0)
+		case 1310:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field RecordKey", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.RecordKey = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -12,6 +12,9 @@ import (
 // Prefix and the id of a gateway are the name of its record.
 const Prefix = "gateway/"
 
+// KeyField is the user metadata of a record that has the id of the gateway's key, if it has joined with a token.
+const KeyField = "key"
+
 var validID = regexp.MustCompile(`^\w[\w.-]{0,254}/[\w.:%\[\]-]{1,80}$`)
 
 // ID returns the id of the gateway that listens at this address. It has the first usable one of the names of its machine.

@@ -108,10 +108,11 @@ func (g *Gateway) encodeMetrics() (encoded []byte) {
 
 // updateRecords does what the leader has asked for. It ignores the end of ctx, so that no write overtakes the delete at a stop.
 func updateRecords(ctx context.Context, c *client.Client, id string, answer *pb.GatewaysAnswer) error {
-	if answer.GetWantsRecord() {
+	if answer.GetWantsRecord() || answer.GetRecordKey() != "" {
 		writing, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 		defer cancel()
-		if _, err := c.Put(writing, protocol.GatewayBucket, gatewayrecord.Prefix+id, strings.NewReader("")); err != nil {
+		key := client.WithUserMetadata(map[string]string{gatewayrecord.KeyField: answer.GetRecordKey()})
+		if _, err := c.Put(writing, protocol.GatewayBucket, gatewayrecord.Prefix+id, strings.NewReader(""), key); err != nil {
 			return err
 		}
 	}
