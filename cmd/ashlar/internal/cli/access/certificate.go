@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
@@ -23,7 +24,8 @@ func CertificateCommand(a *app.App) *cobra.Command {
 }
 
 func certificateRevokeCommand(a *app.App) *cobra.Command {
-	return &cobra.Command{
+	var force bool
+	cmd := &cobra.Command{
 		Use: "revoke (ID | FILE)", Short: "Revoke a stolen certificate permanently", Args: cobra.ExactArgs(1),
 		Long: "revoke invalidates a certificate, also on open connections. All servers refuse it some seconds later,\n" +
 			"and clients that are in use about half a minute later.\n\n" +
@@ -39,8 +41,13 @@ func certificateRevokeCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
-				if err := c.RevokeCertificate(ctx, id); err != nil {
+			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
+				if _, notID := protocol.ParseID(args[0]); notID == nil && !force {
+					if err := checkCertificateKnown(cmd.Context(), c, id); err != nil {
+						return err
+					}
+				}
+				if err := admin.New(c).RevokeCertificate(cmd.Context(), id); err != nil {
 					return err
 				}
 				a.Screen.Notef("revoked certificate %s; to keep a blockserver that used it, restart that server with --join and a new --token, from `ashlar token create --role block`", id)
@@ -48,6 +55,18 @@ func certificateRevokeCommand(a *app.App) *cobra.Command {
 			})
 		},
 	}
+	cmd.Flags().BoolVar(&force, "force", false, "revoke an id that the audit log does not have")
+	return cmd
+}
+
+// checkCertificateKnown refuses an id that may be mistyped, because the stolen certificate would stay valid. The cluster
+// has no list of its certificates, so the audit log decides.
+func checkCertificateKnown(ctx context.Context, c *client.Client, id protocol.ID) error {
+	for _, err := range c.Audit(ctx, client.AuditFilter{Who: id.String()}) {
+		return err
+	}
+	return protocol.Errorf(protocol.NotFound,
+		"the audit log has no certificate %s, so nothing was revoked; check the id, or name the certificate's file. If the id is right, add --force", id)
 }
 
 // findCertificate returns the id of a certificate, which is named by its id or its file.
