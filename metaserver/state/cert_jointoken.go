@@ -104,6 +104,16 @@ func (a *applier) hasExpired(t *record.JoinToken) bool {
 	return now.areAt(t.DueUnixMs, t.DueElapsedMs)
 }
 
+// hasMakerExpired reports whether a join token has outlasted the access key with which it was made.
+func (a *applier) hasMakerExpired(t *record.JoinToken) bool {
+	if a.level() < 10 || t.MadeWith == "" {
+		return false
+	}
+	maker := ClientKey{t.MadeWith, &record.Key{}}
+	a.load(keyClientKey(maker.ID), maker.Key)
+	return maker.HasEnded(KeyTimes{UnixMs: a.nowUnixMs, ElapsedMs: int64(a.cluster.ElapsedMs)})
+}
+
 // useJoinToken spends one use of a join token to authorize a certificate for a public key. A retry with the same key
 // succeeds, because the response may have been lost.
 func (a *applier) useJoinToken(q *record.UseJoinToken) *record.Result {
@@ -113,6 +123,8 @@ func (a *applier) useJoinToken(q *record.UseJoinToken) *record.Result {
 		return a.refuse(protocol.Unauthorized, "there is no such join token; it may have been revoked")
 	case a.hasExpired(t):
 		return a.refuse(protocol.Unauthorized, "the join token has expired; `ashlar token create` makes a new one")
+	case a.hasMakerExpired(t):
+		return a.refuse(protocol.Unauthorized, "the key that made the join token has expired; `ashlar token create` makes a new token")
 	case slices.ContainsFunc(t.Keys, func(used []byte) bool { return bytes.Equal(used, q.Key) }):
 		return a.success()
 	case len(t.Keys) >= int(t.Uses):
