@@ -36,12 +36,14 @@ func TestReplacedFirstKey(t *testing.T) {
 	printed := m.Start("data").AccessKey
 	expectFinding()
 	restartWith("one")
-	expectFinding(printed)
-	m.Run("key", "set", printed, "--name", "backups")
 	expectFinding()
+	if keys := m.Run("key", "list"); strings.Contains(keys, printed) {
+		t.Fatalf("the former first key is valid:\n%s", keys)
+	}
+	m.Run("key", "set", "one", "--name", "backups")
 	restartWith("two")
-	expectFinding("one")
-	restartWith("one")
+	expectFinding()
+	restartWith("one") // These settings may be the older ones, so they revoke nothing.
 	expectFinding("two")
 	m.Run("key", "revoke", "two")
 	expectFinding()

@@ -88,10 +88,15 @@ func TestMinIOMode(t *testing.T) {
 	launch()
 	expectRefusal("does not fall back")
 
+	launch("MINIO_ROOT_USER="+first.ID, "MINIO_ROOT_PASSWORD="+first.Secret)
+	expectRefusal("has had this secret before")
+
 	third := s3.OneKey{ID: "root", Secret: "a-third-password"}
 	launch("MINIO_ACCESS_KEY="+third.ID, "MINIO_SECRET_KEY="+third.Secret)
 	expect(t, list(second), "InvalidAccessKeyId")
 	expect(t, list(third), "<Name>site<")
+	launch("MINIO_ROOT_USER="+second.ID, "MINIO_ROOT_PASSWORD="+second.Secret)
+	expectRefusal("was revoked")
 	launch()
 	expectRefusal("does not fall back")
 

@@ -97,18 +97,24 @@ func TestASkippedChangeIsAFinding(t *testing.T) {
 	start("enabled", "", leaked)
 	m.Stop()
 
-	start("suspended", "", fresh)
+	start("enabled", "", fresh)
+	if works(leaked) || !works(fresh) {
+		t.Fatal("the new secret has not replaced the leaked one")
+	}
+	m.Stop()
+
+	start("suspended", "", leaked)
 	found := doctor()
 	expect(t, found, "key app: secret", "bucket photos: versioning: enabled -> suspended")
-	if strings.Contains(found+m.Log(), fresh.Secret) || !works(leaked) {
+	if strings.Contains(found+m.Log(), leaked.Secret) || works(leaked) || !works(fresh) {
 		t.Fatalf("the secret was shown or changed:\n%s", found)
 	}
-	must(t, os.WriteFile(filepath.Join(m.Dir, "line"), []byte(fresh.ID+":"+fresh.Secret), 0o600))
+	must(t, os.WriteFile(filepath.Join(m.Dir, "line"), []byte(leaked.ID+":"+leaked.Secret), 0o600))
 	for _, command := range regexp.MustCompile("`ashlar ((?:key import|bucket set) [^`]+)`").FindAllStringSubmatch(found, -1) {
 		m.Run(strings.Fields(strings.Replace(command[1], " - ", " line ", 1))...)
 	}
 	wait.Until(t, "the findings end", func() bool { return !strings.Contains(doctor(), "is not in force") })
-	wait.Until(t, "only the fresh secret works", func() bool { return works(fresh) && !works(leaked) })
+	wait.Until(t, "only the imported secret works", func() bool { return works(leaked) && !works(fresh) })
 	m.Stop()
 
 	start("suspended", ", revoked: true", fresh)

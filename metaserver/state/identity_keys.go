@@ -162,6 +162,7 @@ func (a *applier) setKey(q *record.SetKey) *record.Result {
 	if row.Inactive == q.Inactive && (q.ByOwner || !row.InactiveByOwner) {
 		return a.success()
 	}
+	a.noteFormerSecrets(row)
 	row.InactiveByOwner, row.RightsKeptSince = q.Inactive && q.ByOwner, nil
 	row.Inactive, row.Version = q.Inactive, VersionToPB(a.takeVersion())
 	a.cluster.KeyEnded = row.Version

@@ -86,6 +86,9 @@ func (a *applier) endSessions(q *record.EndSessions) *record.Result {
 	if q.Id == "" {
 		a.takeVersion()
 		a.endEpoch()
+		if a.level() >= 10 { // Consoles end their sign-ins then, which need no epoch.
+			a.cluster.SessionsEnded = VersionToPB(a.version())
+		}
 		a.addAuditRow(row)
 		return a.success()
 	}

@@ -175,6 +175,7 @@ func (a *applier) addKey(id string, row *record.Key, keepMs uint64, kind pb.Audi
 	row.Version, row.Created, row.CreatedUnixMs = made, made, a.nowUnixMs
 	a.setKeyEnd(row, keepMs)
 	a.noteMakers(id, row)
+	a.noteForeignSecrets(id, row)
 	a.store(keyClientKey(id), row)
 	a.indexUserKey(id, row, 1)
 	if a.level() >= 3 && CheckNotRevoked(a, id) != nil {
@@ -209,6 +210,8 @@ func (a *applier) rotateKey(q *record.RotateKey) *record.Result {
 	if q.IfVersion != nil && VersionFromPB(q.IfVersion) != VersionFromPB(row.Version) {
 		return a.refuse(protocol.Changed, "the key %s was rotated in the meantime; try again", q.Id)
 	}
+	a.noteFormerSecrets(row)
+	a.retireSecret(row)
 	row.OfGateway = false
 	row.OldSealed, row.OldDueUnixMs, row.OldDueElapsedMs = nil, 0, 0
 	if q.KeepOldMs > 0 {
@@ -217,9 +220,15 @@ func (a *applier) rotateKey(q *record.RotateKey) *record.Result {
 	} else {
 		a.removeJoinTokens(func(t *record.JoinToken) bool { return t.MadeWith == q.Id })
 	}
-	row.Sealed, row.Version, row.RightsKeptSince = q.Sealed, VersionToPB(a.takeVersion()), nil
+	row.Sealed, row.RightsKeptSince = q.Sealed, nil
+	a.cluster.KeyEnded = VersionToPB(a.takeVersion())
+	if q.FollowsSource {
+		a.store(key, row)
+		a.auditKeyOf(pb.AuditKind_AUDIT_KIND_KEY_STANDBY, q.Id, row, "secret ended, as at the source")
+		return a.success()
+	}
+	row.Version = a.cluster.KeyEnded
 	a.noteMakers(q.Id, row)
-	a.cluster.KeyEnded = row.Version
 	a.store(key, row)
 	a.auditKeyOf(pb.AuditKind_AUDIT_KIND_KEY_ROTATED, q.Id, row)
 	return a.success()

@@ -79,6 +79,7 @@ func (a *applier) importKey(q *record.ImportKey) *record.Result {
 // changeKey applies an import to an existing key. If the key loses a grant, changes owner, or gets a policy that may
 // allow less, its join tokens are revoked and its prefix jobs canceled (admitStep), as at a revocation.
 func (a *applier) changeKey(q *record.ImportKey, row *record.Key) *record.Result {
+	a.noteFormerSecrets(row)
 	grants := GrantsFromPB(q.Grants)
 	narrowed := slices.ContainsFunc(GrantsFromPB(row.Grants), func(g access.Grant) bool { return !grants.Cover(g) }) ||
 		q.Owner != row.Owner || q.Policy != row.Policy ||
@@ -105,7 +106,9 @@ func (a *applier) changeKey(q *record.ImportKey, row *record.Key) *record.Result
 	kind := pb.AuditKind_AUDIT_KIND_KEY_CHANGED
 	if len(q.Sealed) > 0 {
 		kind = pb.AuditKind_AUDIT_KIND_KEY_IMPORTED
+		a.retireSecret(row)
 		row.Sealed, row.OldSealed, row.OldDueUnixMs, row.OldDueElapsedMs = q.Sealed, nil, 0, 0
+		a.noteForeignSecrets(q.Id, row)
 		a.noteMakers(q.Id, row)
 	}
 	a.cluster.KeyEnded = row.Version

@@ -535,7 +535,10 @@ type KeyImportRequest struct {
 	// As in KeyCreateRequest. A key never changes its user, so for one that exists it is empty or the same.
 	User string `protobuf:"bytes,44,opt,name=user,proto3" json:"user,omitempty"`
 	// Only for the key of a user. If it is absent, a key that exists stays as it is.
-	Inactive      *bool `protobuf:"varint,45,opt,name=inactive,proto3,oneof" json:"inactive,omitempty"`
+	Inactive *bool `protobuf:"varint,45,opt,name=inactive,proto3,oneof" json:"inactive,omitempty"`
+	// The secret comes from settings, which may be outdated. One that the key has had before is refused, even with replace.
+	// One that it has certainly never had needs no replace.
+	Declared      bool `protobuf:"varint,1310,opt,name=declared,proto3" json:"declared,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -668,16 +671,25 @@ func (x *KeyImportRequest) GetInactive() bool {
 	return false
 }
 
+func (x *KeyImportRequest) GetDeclared() bool {
+	if x != nil {
+		return x.Declared
+	}
+	return false
+}
+
 type KeyImportAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The key as it is now, and as it was; absent if there is none.
 	Key    *KeyInfo `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Before *KeyInfo `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`
 	// The key was added or changed, or would be without dry_run.
-	Changed       bool     `protobuf:"varint,3,opt,name=changed,proto3" json:"changed,omitempty"`
-	Version       *Version `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Changed bool     `protobuf:"varint,3,opt,name=changed,proto3" json:"changed,omitempty"`
+	Version *Version `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
+	// The change gives an existing key another secret.
+	ReplacesSecret bool `protobuf:"varint,1310,opt,name=replaces_secret,json=replacesSecret,proto3" json:"replaces_secret,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *KeyImportAnswer) Reset() {
@@ -736,6 +748,13 @@ func (x *KeyImportAnswer) GetVersion() *Version {
 		return x.Version
 	}
 	return nil
+}
+
+func (x *KeyImportAnswer) GetReplacesSecret() bool {
+	if x != nil {
+		return x.ReplacesSecret
+	}
+	return false
 }
 
 // KeyListRequest asks for keys in the order of their ids.
@@ -1311,7 +1330,9 @@ type KeyTicketAnswer struct {
 	// The subjects, as in RateLimit, whose limits apply to the signer, or without an id to the sender.
 	LimitSubjects []string `protobuf:"bytes,800,rep,name=limit_subjects,json=limitSubjects,proto3" json:"limit_subjects,omitempty"`
 	// MinIO's rules of access apply to the signer, so the gateway ignores the ACLs that it sends.
-	MinioAccess   bool `protobuf:"varint,13,opt,name=minio_access,json=minioAccess,proto3" json:"minio_access,omitempty"`
+	MinioAccess bool `protobuf:"varint,13,opt,name=minio_access,json=minioAccess,proto3" json:"minio_access,omitempty"`
+	// Without an id: when the sessions of the sender's user, or all sessions, were last revoked.
+	SessionsEnded *Version `protobuf:"bytes,1310,opt,name=sessions_ended,json=sessionsEnded,proto3" json:"sessions_ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1449,6 +1470,13 @@ func (x *KeyTicketAnswer) GetMinioAccess() bool {
 		return x.MinioAccess
 	}
 	return false
+}
+
+func (x *KeyTicketAnswer) GetSessionsEnded() *Version {
+	if x != nil {
+		return x.SessionsEnded
+	}
+	return nil
 }
 
 // KeyOwnersRequest asks whether keys have these owners, for an ACL that names them.
@@ -2123,7 +2151,7 @@ const file_wire_key_proto_rawDesc = "" +
 	"\x0fKeyCreateAnswer\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.ashlar.v1.KeyInfoR\x03key\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\tR\x06secret\x12,\n" +
-	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xa9\x03\n" +
+	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xc6\x03\n" +
 	"\x10KeyImportRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\tR\x06secret\x12\x12\n" +
@@ -2139,15 +2167,19 @@ const file_wire_key_proto_rawDesc = "" +
 	"\vkeep_grants\x18+ \x01(\bR\n" +
 	"keepGrants\x12\x12\n" +
 	"\x04user\x18, \x01(\tR\x04user\x12\x1f\n" +
-	"\binactive\x18- \x01(\bH\x02R\binactive\x88\x01\x01B\b\n" +
+	"\binactive\x18- \x01(\bH\x02R\binactive\x88\x01\x01\x12\x1b\n" +
+	"\bdeclared\x18\x9e\n" +
+	" \x01(\bR\bdeclaredB\b\n" +
 	"\x06_ownerB\t\n" +
 	"\a_policyB\v\n" +
-	"\t_inactive\"\xab\x01\n" +
+	"\t_inactive\"\xd5\x01\n" +
 	"\x0fKeyImportAnswer\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.ashlar.v1.KeyInfoR\x03key\x12*\n" +
 	"\x06before\x18\x02 \x01(\v2\x12.ashlar.v1.KeyInfoR\x06before\x12\x18\n" +
 	"\achanged\x18\x03 \x01(\bR\achanged\x12,\n" +
-	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\x8f\x01\n" +
+	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12(\n" +
+	"\x0freplaces_secret\x18\x9e\n" +
+	" \x01(\bR\x0ereplacesSecret\"\x8f\x01\n" +
 	"\x0eKeyListRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
@@ -2192,7 +2224,7 @@ const file_wire_key_proto_rawDesc = "" +
 	"\ffirst_ticket\x18\xbc\x05 \x01(\fR\vfirstTicket\x12\x1e\n" +
 	"\n" +
 	"running_ms\x18\xbd\x05 \x01(\x04R\trunningMs\x12$\n" +
-	"\rsupports_load\x18\x82\x06 \x01(\bR\fsupportsLoad\"\x97\x05\n" +
+	"\rsupports_load\x18\x82\x06 \x01(\bR\fsupportsLoad\"\xd3\x05\n" +
 	"\x0fKeyTicketAnswer\x12<\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\".ashlar.v1.KeyTicketAnswer.OutcomeR\aoutcome\x12\x1f\n" +
 	"\vis_operator\x18\x02 \x01(\bR\n" +
@@ -2211,7 +2243,9 @@ const file_wire_key_proto_rawDesc = "" +
 	"\x0fsession_left_ms\x18\f \x01(\x04R\rsessionLeftMs\x12\x19\n" +
 	"\afolders\x18\xa8\x05 \x03(\tR\afolders\x12&\n" +
 	"\x0elimit_subjects\x18\xa0\x06 \x03(\tR\rlimitSubjects\x12!\n" +
-	"\fminio_access\x18\r \x01(\bR\vminioAccess\"\x8b\x01\n" +
+	"\fminio_access\x18\r \x01(\bR\vminioAccess\x12:\n" +
+	"\x0esessions_ended\x18\x9e\n" +
+	" \x01(\v2\x12.ashlar.v1.VersionR\rsessionsEnded\"\x8b\x01\n" +
 	"\aOutcome\x12\b\n" +
 	"\x04NONE\x10\x00\x12\x11\n" +
 	"\rNOT_A_GATEWAY\x10\x01\x12\t\n" +
@@ -2330,16 +2364,17 @@ var file_wire_key_proto_depIdxs = []int32{
 	0,  // 17: ashlar.v1.KeyTicketAnswer.outcome:type_name -> ashlar.v1.KeyTicketAnswer.Outcome
 	1,  // 18: ashlar.v1.KeyTicketAnswer.grants:type_name -> ashlar.v1.Grant
 	25, // 19: ashlar.v1.KeyTicketAnswer.version:type_name -> ashlar.v1.Version
-	26, // 20: ashlar.v1.KeyCanRequest.facts:type_name -> ashlar.v1.Meta
-	25, // 21: ashlar.v1.KeyCanAnswer.version:type_name -> ashlar.v1.Version
-	2,  // 22: ashlar.v1.KeySetAnswer.key:type_name -> ashlar.v1.KeyInfo
-	25, // 23: ashlar.v1.KeySetAnswer.version:type_name -> ashlar.v1.Version
-	25, // 24: ashlar.v1.KeyRevokeAnswer.version:type_name -> ashlar.v1.Version
-	25, // [25:25] is the sub-list for method output_type
-	25, // [25:25] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	25, // 20: ashlar.v1.KeyTicketAnswer.sessions_ended:type_name -> ashlar.v1.Version
+	26, // 21: ashlar.v1.KeyCanRequest.facts:type_name -> ashlar.v1.Meta
+	25, // 22: ashlar.v1.KeyCanAnswer.version:type_name -> ashlar.v1.Version
+	2,  // 23: ashlar.v1.KeySetAnswer.key:type_name -> ashlar.v1.KeyInfo
+	25, // 24: ashlar.v1.KeySetAnswer.version:type_name -> ashlar.v1.Version
+	25, // 25: ashlar.v1.KeyRevokeAnswer.version:type_name -> ashlar.v1.Version
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_wire_key_proto_init() }

@@ -973,8 +973,10 @@ type KeyPromoteRequest struct {
 	// The source has known this cluster's keys up to this version, so it may replace or revoke them.
 	Rejoined *Version `protobuf:"bytes,2,opt,name=rejoined,proto3" json:"rejoined,omitempty"`
 	// Replace or revoke any key with this id, and accept a revoked id.
-	Overwrite     bool `protobuf:"varint,3,opt,name=overwrite,proto3" json:"overwrite,omitempty"`
-	DryRun        bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Overwrite bool `protobuf:"varint,3,opt,name=overwrite,proto3" json:"overwrite,omitempty"`
+	DryRun    bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// From feature level 10 on: promote nothing, and only end the key's secret if the source has another one.
+	OnlyEndSecret bool `protobuf:"varint,1310,opt,name=only_end_secret,json=onlyEndSecret,proto3" json:"only_end_secret,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1033,6 +1035,13 @@ func (x *KeyPromoteRequest) GetOverwrite() bool {
 func (x *KeyPromoteRequest) GetDryRun() bool {
 	if x != nil {
 		return x.DryRun
+	}
+	return false
+}
+
+func (x *KeyPromoteRequest) GetOnlyEndSecret() bool {
+	if x != nil {
+		return x.OnlyEndSecret
 	}
 	return false
 }
@@ -1167,12 +1176,14 @@ const file_wire_replication_proto_rawDesc = "" +
 	"\x05after\x18\x01 \x01(\tR\x05after\"U\n" +
 	"\x14KeyStandbyListAnswer\x12)\n" +
 	"\x04keys\x18\x01 \x03(\v2\x15.ashlar.v1.StandbyKeyR\x04keys\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"\x8a\x01\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"\xb3\x01\n" +
 	"\x11KeyPromoteRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
 	"\brejoined\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\brejoined\x12\x1c\n" +
 	"\toverwrite\x18\x03 \x01(\bR\toverwrite\x12\x17\n" +
-	"\adry_run\x18\x04 \x01(\bR\x06dryRun\",\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12'\n" +
+	"\x0fonly_end_secret\x18\x9e\n" +
+	" \x01(\bR\ronlyEndSecret\",\n" +
 	"\x10KeyPromoteAnswer\x12\x18\n" +
 	"\aoutcome\x18\x01 \x01(\tR\aoutcomeB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
 

@@ -955,6 +955,18 @@ func (m *KeyPromoteRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.OnlyEndSecret {
+		i--
+		if m.OnlyEndSecret {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x51
+		i--
+		dAtA[i] = 0xf0
+	}
 	if m.DryRun {
 		i--
 		if m.DryRun {
@@ -1406,6 +1418,9 @@ func (m *KeyPromoteRequest) SizeVT() (n int) {
 	}
 	if m.DryRun {
 		n += 2
+	}
+	if m.OnlyEndSecret {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3899,6 +3914,26 @@ func (m *KeyPromoteRequest) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.DryRun = bool(v != 0)
+		case 1310:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OnlyEndSecret", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.OnlyEndSecret = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

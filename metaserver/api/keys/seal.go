@@ -5,6 +5,7 @@ import (
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/hkdf"
+	"crypto/hmac"
 	"crypto/sha256"
 
 	"github.com/ashlar/ashlar/protocol"
@@ -139,4 +140,12 @@ func (s *Sealer) OpenKey(id string, sealed []byte) (access.Key, error) {
 		return access.NewKey(id, string(plain[1:][:plain[0]]))
 	}
 	return access.Key{}, protocol.Errorf(protocol.Corrupt, "the secret of the key %s is damaged; make a new one with `ashlar key rotate`", id)
+}
+
+// deriveUnusedSecret returns a secret for the key with this id that no client knows. It is always the same, so that a
+// key which has it needs no other.
+func (s *Sealer) deriveUnusedSecret(id string) access.Secret {
+	mac := hmac.New(sha256.New, s.sessions[:])
+	mac.Write([]byte("ashlar unused secret 1\x00" + id))
+	return access.Secret(mac.Sum(nil))
 }

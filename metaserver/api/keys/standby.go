@@ -205,6 +205,10 @@ func (v *Verbs) planPromotion(r state.Reader, q *pb.KeyPromoteRequest, now state
 	mayReplace := !state.GrantsFromPB(own.Grants).AllowSomewhere(access.OfCluster) &&
 		(q.GetOverwrite() || !state.VersionFromPB(q.GetRejoined()).Less(state.VersionFromPB(own.Version)))
 	switch {
+	case q.GetOnlyEndSecret() && exists && mayReplace && !row.Standby.Revoked:
+		return v.planEndOfSecret(own, row)
+	case q.GetOnlyEndSecret():
+		return protocol.KeyKept, nil, nil
 	case expired && (!exists || own.HasEnded(now)):
 		return protocol.KeyExpired, nil, nil
 	case row.Standby.Revoked && !exists:
@@ -234,6 +238,25 @@ func (v *Verbs) planPromotion(r state.Reader, q *pb.KeyPromoteRequest, now state
 		outcome = protocol.KeyChanged
 	}
 	return outcome, &record.Command{Body: &record.Command_ImportKey{ImportKey: put}}, nil
+}
+
+// planEndOfSecret returns the command that ends a secret which the source has replaced, or nil. The key does not get the
+// source's secret, because the source gives nobody access before a promotion.
+func (v *Verbs) planEndOfSecret(own state.ClientKey, row *record.StandbyKey) (outcome string, change *record.Command, err error) {
+	sealer, err := v.cfg.Sealer()
+	if err != nil {
+		return "", nil, err
+	}
+	theirs, err := sealer.OpenKey(own.ID, row.Sealed)
+	if err != nil {
+		return "", nil, err
+	}
+	unused := sealer.deriveUnusedSecret(own.ID)
+	if v.hasSecret(own, theirs.Secret) || v.hasSecret(own, unused) {
+		return protocol.KeyUnchanged, nil, nil
+	}
+	rotate := &record.RotateKey{Id: own.ID, Sealed: sealer.Seal(own.ID, unused), IfVersion: own.Version, FollowsSource: true}
+	return protocol.KeyChanged, &record.Command{Body: &record.Command_RotateKey{RotateKey: rotate}}, nil
 }
 
 // findUserOfStandby returns the id, in this cluster, of a replicated access key's user, or "" if the key has no user.

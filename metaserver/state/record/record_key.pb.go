@@ -635,7 +635,10 @@ type RotateKey struct {
 	Sealed    []byte                 `protobuf:"bytes,2,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	KeepOldMs uint64                 `protobuf:"varint,3,opt,name=keep_old_ms,json=keepOldMs,proto3" json:"keep_old_ms,omitempty"`
 	// If set, only a key with this version gets the secret.
-	IfVersion     *pb.Version `protobuf:"bytes,4,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
+	IfVersion *pb.Version `protobuf:"bytes,4,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
+	// From feature level 10 on: the source of this site has rotated the key. It keeps its version, so that it does not count
+	// as changed here.
+	FollowsSource bool `protobuf:"varint,1310,opt,name=follows_source,json=followsSource,proto3" json:"follows_source,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -696,6 +699,13 @@ func (x *RotateKey) GetIfVersion() *pb.Version {
 		return x.IfVersion
 	}
 	return nil
+}
+
+func (x *RotateKey) GetFollowsSource() bool {
+	if x != nil {
+		return x.FollowsSource
+	}
+	return false
 }
 
 type RemoveKey struct {
@@ -882,7 +892,11 @@ type Key struct {
 	Makers    *KeyMakers `protobuf:"bytes,930,opt,name=makers,proto3" json:"makers,omitempty"`
 	OldMakers *KeyMakers `protobuf:"bytes,931,opt,name=old_makers,json=oldMakers,proto3" json:"old_makers,omitempty"`
 	// From feature level 9 on: it was made for a gateway that has joined with a token.
-	OfGateway     bool `protobuf:"varint,1185,opt,name=of_gateway,json=ofGateway,proto3" json:"of_gateway,omitempty"`
+	OfGateway bool `protobuf:"varint,1185,opt,name=of_gateway,json=ofGateway,proto3" json:"of_gateway,omitempty"`
+	// From feature level 10 on (state/key_former.go): the secrets that it has had, the oldest first.
+	FormerSealed [][]byte `protobuf:"bytes,1310,rep,name=former_sealed,json=formerSealed,proto3" json:"former_sealed,omitempty"`
+	// Whether that list has them all. Not set: the key has not changed at feature level 10.
+	HasAllFormer  *bool `protobuf:"varint,1311,opt,name=has_all_former,json=hasAllFormer,proto3,oneof" json:"has_all_former,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1078,6 +1092,20 @@ func (x *Key) GetOfGateway() bool {
 	return false
 }
 
+func (x *Key) GetFormerSealed() [][]byte {
+	if x != nil {
+		return x.FormerSealed
+	}
+	return nil
+}
+
+func (x *Key) GetHasAllFormer() bool {
+	if x != nil && x.HasAllFormer != nil {
+		return *x.HasAllFormer
+	}
+	return false
+}
+
 // KeyMakers names the user who has given a key its secret, and the makers of the key with which that was done.
 type KeyMakers struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1191,13 +1219,15 @@ const file_record_key_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
 	"version_id\x18\x03 \x01(\tR\tversionId\x12\x18\n" +
-	"\amissing\x18\x04 \x01(\bR\amissing\"\x86\x01\n" +
+	"\amissing\x18\x04 \x01(\bR\amissing\"\xae\x01\n" +
 	"\tRotateKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06sealed\x18\x02 \x01(\fR\x06sealed\x12\x1e\n" +
 	"\vkeep_old_ms\x18\x03 \x01(\x04R\tkeepOldMs\x121\n" +
 	"\n" +
-	"if_version\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\";\n" +
+	"if_version\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\x12&\n" +
+	"\x0efollows_source\x18\x9e\n" +
+	" \x01(\bR\rfollowsSource\";\n" +
 	"\tRemoveKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -1207,7 +1237,7 @@ const file_record_key_proto_rawDesc = "" +
 	"\x06KeyUse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12 \n" +
 	"\fused_unix_ms\x18\x02 \x01(\x03R\n" +
-	"usedUnixMs\"\xd8\x06\n" +
+	"usedUnixMs\"\xbd\a\n" +
 	"\x03Key\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12(\n" +
 	"\x06grants\x18\x02 \x03(\v2\x10.ashlar.v1.GrantR\x06grants\x12\x16\n" +
@@ -1236,7 +1266,12 @@ const file_record_key_proto_rawDesc = "" +
 	"\n" +
 	"old_makers\x18\xa3\a \x01(\v2\x1b.ashlar.record.v1.KeyMakersR\toldMakers\x12\x1e\n" +
 	"\n" +
-	"of_gateway\x18\xa1\t \x01(\bR\tofGateway\"B\n" +
+	"of_gateway\x18\xa1\t \x01(\bR\tofGateway\x12$\n" +
+	"\rformer_sealed\x18\x9e\n" +
+	" \x03(\fR\fformerSealed\x12*\n" +
+	"\x0ehas_all_former\x18\x9f\n" +
+	" \x01(\bH\x00R\fhasAllFormer\x88\x01\x01B\x11\n" +
+	"\x0f_has_all_former\"B\n" +
 	"\tKeyMakers\x12\x19\n" +
 	"\buser_ids\x18\x01 \x03(\tR\auserIds\x12\x1a\n" +
 	"\bcomplete\x18\x02 \x01(\bR\bcompleteB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
@@ -1301,6 +1336,7 @@ func file_record_key_proto_init() {
 		return
 	}
 	file_record_key_proto_msgTypes[5].OneofWrappers = []any{}
+	file_record_key_proto_msgTypes[11].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -722,6 +722,18 @@ func (m *RotateKey) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.FollowsSource {
+		i--
+		if m.FollowsSource {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x51
+		i--
+		dAtA[i] = 0xf0
+	}
 	if m.IfVersion != nil {
 		if vtmsg, ok := interface{}(m.IfVersion).(interface {
 			MarshalToSizedBufferVT([]byte) (int, error)
@@ -937,6 +949,29 @@ func (m *Key) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.HasAllFormer != nil {
+		i--
+		if *m.HasAllFormer {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x51
+		i--
+		dAtA[i] = 0xf8
+	}
+	if len(m.FormerSealed) > 0 {
+		for iNdEx := len(m.FormerSealed) - 1; iNdEx >= 0; iNdEx-- {
+			i -= len(m.FormerSealed[iNdEx])
+			copy(dAtA[i:], m.FormerSealed[iNdEx])
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.FormerSealed[iNdEx])))
+			i--
+			dAtA[i] = 0x51
+			i--
+			dAtA[i] = 0xf2
+		}
 	}
 	if m.OfGateway {
 		i--
@@ -1537,6 +1572,9 @@ func (m *RotateKey) SizeVT() (n int) {
 		}
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.FollowsSource {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1702,6 +1740,15 @@ func (m *Key) SizeVT() (n int) {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	if m.OfGateway {
+		n += 3
+	}
+	if len(m.FormerSealed) > 0 {
+		for _, b := range m.FormerSealed {
+			l = len(b)
+			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
+	if m.HasAllFormer != nil {
 		n += 3
 	}
 	n += len(m.unknownFields)
@@ -3521,6 +3568,26 @@ func (m *RotateKey) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			iNdEx = postIndex
+		case 1310:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FollowsSource", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.FollowsSource = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -4518,6 +4585,59 @@ func (m *Key) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.OfGateway = bool(v != 0)
+		case 1310:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FormerSealed", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.FormerSealed = append(m.FormerSealed, make([]byte, postIndex-iNdEx))
+			copy(m.FormerSealed[len(m.FormerSealed)-1], dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
+		case 1311:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field HasAllFormer", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			b := bool(v != 0)
+			m.HasAllFormer = &b
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

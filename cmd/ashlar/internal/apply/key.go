@@ -203,7 +203,7 @@ func (k wantedKey) plan(ctx context.Context, p *Plan, s *Setup, c *client.Client
 	operator := admin.New(c)
 	q := &pb.KeyImportRequest{
 		Id: cmp.Or(k.id, setupkey.DeriveID(c.Cluster(), k.name)), Secret: string(k.secret),
-		Name: k.name, Grants: k.grants, KeepMs: k.keepMs, User: k.user, Update: true,
+		Name: k.name, Grants: k.grants, KeepMs: k.keepMs, User: k.user, Update: true, Declared: k.secret != "",
 	}
 	current, err := operator.Key(ctx, q.Id)
 	if err != nil && protocol.KindOf(err) != protocol.NotFound {
@@ -256,8 +256,18 @@ func (k wantedKey) plan(ctx context.Context, p *Plan, s *Setup, c *client.Client
 		p.Warnings = append(p.Warnings, "the permissions of key "+k.name+": "+warning)
 	}
 	s.warnOfAbsentBuckets(ctx, p, c, subject, k.grants)
-	if warning := WarnOfSecret(q.Id, q.Secret); warning != "" && current == nil {
+	replacesSecret := resp.GetReplacesSecret()
+	if warning := WarnOfSecret(q.Id, q.Secret); warning != "" && (current == nil || replacesSecret) {
 		p.Warnings = append(p.Warnings, warning)
+	}
+	changes := describeChanges(subject, resp.GetBefore(), q)
+	if replacesSecret {
+		changes = append(changes, describeNewSecret(subject))
+	}
+	if current == nil && q.Id == s.firstKey {
+		if err := s.planFormerFirstKeys(ctx, p, c); err != nil {
+			return err
+		}
 	}
 	p.add(func(ctx context.Context, r *Result) error {
 		_, err := operator.ImportKey(ctx, q)
@@ -271,8 +281,13 @@ func (k wantedKey) plan(ctx context.Context, p *Plan, s *Setup, c *client.Client
 				fmt.Sprintf("the key %s may have been made; if no later run prints its secret, run `ashlar key rotate %[1]s`", q.Id))
 		}
 		return err
-	}, describeChanges(subject, resp.GetBefore(), q)...)
+	}, changes...)
 	return nil
+}
+
+func describeNewSecret(subject Change) Change {
+	subject.Setting, subject.Old, subject.New = "secret", "(secret)", "(another secret)"
+	return subject
 }
 
 // checkUser returns why the key cannot belong to its user, or "". Without the user, grants meant to restrict the key
@@ -291,7 +306,7 @@ func (k wantedKey) checkUser(ctx context.Context, s *Setup, operator *admin.Clie
 	return s.findMissing(ctx, operator, identitysetting.Users, owner, k.user)
 }
 
-// planConflict handles a key that was revoked or has another secret. current is the key as it was a moment earlier.
+// planConflict handles a key that was revoked, or may have had the declared secret before. current is the key as it was a moment earlier.
 func (k wantedKey) planConflict(ctx context.Context, p *Plan, operator *admin.Client, subject Change, current *pb.KeyInfo, conflict error) error {
 	if k.secret == "" && current == nil {
 		if _, err := operator.Key(ctx, subject.ID); err == nil {
@@ -301,8 +316,8 @@ func (k wantedKey) planConflict(ctx context.Context, p *Plan, operator *admin.Cl
 	var next string
 	switch {
 	case current != nil:
-		subject.Setting, subject.Old, subject.New = "secret", "(secret)", "(another secret)"
-		next = fmt.Sprintf("if the key was rotated, declare its new secret; "+
+		subject = describeNewSecret(subject)
+		next = fmt.Sprintf("declare the key's present secret; "+
 			"to end the key's secret and accept the declared one instead, give the line %s:SECRET on standard input to `ashlar %s`",
 			subject.ID, advice.Join(k.listImportArgs(current)...))
 	case k.onlyNew:

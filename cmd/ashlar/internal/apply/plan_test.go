@@ -155,9 +155,14 @@ func TestExample(t *testing.T) {
 	w.shows(app, "/photos", "acl", "AllUsers")
 	w.shows(app, "/photos", "cors", "app.example.com")
 
-	// Keys stay as an operator has left them.
-	w.refused("keys: {app: {id: photo-app, secret-env: OTHER_SECRET, allow: admin}}", "ashlar key import --replace")
+	// A new secret replaces the present one, which no older file brings back.
+	w.apply("keys: {renamed: {id: photo-app, secret-env: OTHER_SECRET, allow: 'all:*'}}", "key renamed: secret: (secret) -> (another secret)")
+	w.refused("keys: {app: {id: photo-app, secret-env: APP_SECRET_KEY, allow: admin}}", "ashlar key import --replace")
+	w.shows(app, "/photos", "", "SignatureDoesNotMatch")
+	app.Secret, _ = lookUp("OTHER_SECRET")
 	w.shows(app, "/photos", "", "ListBucketResult")
+
+	// Keys stay as an operator has left them.
 	first, err := Load(Sources{AccessKey: app.ID, SecretKey: app.Secret})
 	w.check(err)
 	if plan := w.plan(first); plan != "" {

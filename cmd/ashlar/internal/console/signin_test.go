@@ -20,7 +20,9 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 var must = consoletest.Must
@@ -194,6 +196,23 @@ func TestSignIn(t *testing.T) {
 		_, err := operator.RotateKey(t.Context(), rotated.ID, 0)
 		must(t, err)
 		two.Do("GET", "/nothing", nil, "Accept", "*/*").Expect(401)
+	})
+
+	run("ends with the sessions of its user", func(t *testing.T, _ *consoletest.Browser) {
+		ann := &pb.IdentityRef{Kind: identities.User, Name: "ann"}
+		_, err := operator.PutIdentity(t.Context(), &pb.IdentityPutRequest{Identity: &pb.Identity{Kind: ann.Kind, Name: ann.Name}})
+		must(t, err)
+		key := c.CreateKeyAs(&pb.KeyCreateRequest{User: "ann"})
+		before, other := c.SignIn(key), c.SignIn(c.CreateKey("admin"))
+		must(t, operator.RevokeSessions(t.Context(), &pb.SessionsRevokeRequest{Identity: ann}))
+		after := c.SignIn(key)
+		if isSignedIn(before) || !isSignedIn(after) || !isSignedIn(other) {
+			t.Error("the revocation has not ended exactly the earlier sign-in of its user")
+		}
+		must(t, operator.RevokeSessions(t.Context(), &pb.SessionsRevokeRequest{All: true}))
+		if isSignedIn(after) || isSignedIn(other) {
+			t.Error("a sign-in has outlasted the revocation of all sessions")
+		}
 	})
 
 	run("a copy of the cookie ends with the sign-out", func(t *testing.T, thief *consoletest.Browser) {

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/internal/minio/miniopolicy"
@@ -70,22 +72,38 @@ func (u rootUser) ensure(ctx context.Context, operator *admin.Client, log *slog.
 		return err
 	case current.GetUser() != "":
 		return refuse("MINIO_ROOT_USER is %s, which is a key of the user %s; choose another name", u.id, current.GetUser())
-	case !hasRootName(current) || !isAdmin(current):
+	}
+	grants := append(apply.FirstKeyGrants(), &pb.Grant{Verbs: uint32(access.Admin)}, &pb.Grant{Verbs: uint32(access.Identity)})
+	q := &pb.KeyImportRequest{
+		Id: u.id, Secret: u.secret, Name: rootName, Grants: grants, Update: true, Declared: !u.isDefault, Replace: !u.isDefault && current != nil,
+	}
+	if err := u.checkNotOutdated(ctx, operator, q); err != nil {
+		return err
+	}
+	if !hasRootName(current) || !isAdmin(current) {
 		if err := u.revokeFormer(ctx, operator, log); err != nil {
 			return err
 		}
 	}
-	grants := append(apply.FirstKeyGrants(), &pb.Grant{Verbs: uint32(access.Admin)}, &pb.Grant{Verbs: uint32(access.Identity)})
-	imported, err := operator.ImportKey(ctx, &pb.KeyImportRequest{
-		Id: u.id, Secret: u.secret, Name: rootName, Grants: grants, Update: true, Replace: !u.isDefault,
-	})
-	if u.isDefault && protocol.KindOf(err) == protocol.PreconditionFailed {
-		return refuseDefault()
-	}
+	imported, err := operator.ImportKey(ctx, q)
 	if err != nil || !imported.GetChanged() {
 		return err
 	}
 	return warnOfServiceAccounts(ctx, operator, log)
+}
+
+// checkNotOutdated refuses credentials that were replaced or revoked, because they may have leaked.
+func (u rootUser) checkNotOutdated(ctx context.Context, operator *admin.Client, q *pb.KeyImportRequest) error {
+	trial := proto.CloneOf(q)
+	trial.DryRun = true
+	_, err := operator.ImportKey(ctx, trial)
+	switch {
+	case protocol.KindOf(err) != protocol.PreconditionFailed:
+		return err
+	case u.isDefault:
+		return refuseDefault()
+	}
+	return refuse("MINIO_ROOT_USER and MINIO_ROOT_PASSWORD are outdated: %s; set the present credentials, or new ones", protocol.AsError(err).Detail)
 }
 
 // warnOfServiceAccounts names the keys that anybody with root's former credentials may have created.

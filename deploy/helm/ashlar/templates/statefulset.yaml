@@ -32,7 +32,11 @@ spec:
       labels:
         {{- include "ashlar.labels" . | nindent 8 }}
       annotations:
-        checksum/setup: {{ list .Values.setup .Values.secrets.accessKey | toYaml | sha256sum | quote }}
+        {{- $existing := dict }}
+        {{- with .Values.secrets.existingSecret }}
+        {{- $existing = (lookup "v1" "Secret" $.Release.Namespace .).data }}
+        {{- end }}
+        checksum/setup: {{ list .Values.setup .Values.secrets.accessKey .Values.secrets.secretKey $existing | toYaml | sha256sum | quote }}
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: scratch
         {{- if .Values.rescueImage }}
         kubectl.kubernetes.io/default-container: ashlar

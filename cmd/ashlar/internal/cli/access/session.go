@@ -39,11 +39,11 @@ func sessionRevokeCommand(a *app.App) *cobra.Command {
 			"is user/NAME, role/NAME or provider/NAME, or the name alone if only one of them has it.\n\n" +
 			"Keys stay valid, and new sessions can begin. To prevent that, use `ashlar user set NAME --disabled`, or the\n" +
 			"same for a role or a provider. The sessions of a key end when it is rotated or revoked.\n\n" +
-			"For a user, it also ends the sessions of roles that the person has assumed with a provider's token, and it\n" +
+			"For a user, it also ends console sign-ins, and the sessions of roles assumed with a provider's token, and it\n" +
 			"lists the user's keys and those that the user has made for others.",
 		Example: "  ashlar session revoke role/ci\n  ashlar session revoke --all",
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "revoke all STS sessions of the cluster, of all owners")
+	cmd.Flags().BoolVar(&all, "all", false, "revoke all STS sessions and console sign-ins, of all owners")
 	d := &dismissal{a: a, withOwn: true}
 	d.bind(cmd, "also revoke the user's keys, and those that the user has made for others")
 	return runForOwner(a, cmd, func(owner string, args []string) error {

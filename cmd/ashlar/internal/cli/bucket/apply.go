@@ -23,7 +23,7 @@ func ApplyCommand(a *app.App) *cobra.Command {
 			"the old and the new value. FILE - is standard input. A second run changes nothing.\n\n" +
 			"Settings that the file omits are unchanged, and nothing is deleted. apply checks the whole file first.\n" +
 			"It changes nothing if a setting would discard existing data earlier, or if a key was revoked or has\n" +
-			"another secret. Then it prints the command that makes this change on purpose.\n\n" +
+			"had its secret before. Then it prints the command that makes this change on purpose.\n\n" +
 			"  buckets:\n" +
 			"    photos:\n" +
 			"      trash: 7d\n" +
