@@ -254,7 +254,17 @@ func (d *disk) recordCleanStop() error {
 	if err := d.journal.syncChangedFiles(); err != nil {
 		return err
 	}
-	return d.acks.writeSlot(d.countsBefore(d.journal.next), true)
+	counts := d.countsBefore(d.journal.next)
+	err := d.acks.writeSlot(counts, true)
+	if err != nil || counts.blocks > 0 || !d.journal.makesDurable() {
+		return err
+	}
+	// A drained disk leaves the cluster, and must not take the content of deleted blocks along. A start falls back to the
+	// other slot if one is damaged, so neither may need the journal.
+	if err := d.acks.writeSlot(counts, true); err != nil {
+		return err
+	}
+	return d.journal.erase()
 }
 
 // countChange adds a change to the number of block files, and to their bytes. On a disk with a

@@ -324,6 +324,22 @@ func (j *journal) syncChangedFiles() error {
 	return j.halves[j.at].syncChangedFiles(j.disk)
 }
 
+// erase overwrites both journal files with zeros. No batch may be needed any more.
+func (j *journal) erase() error {
+	for i := range j.halves {
+		h := &j.halves[i]
+		for at := int64(0); at < h.size; at += journalStep {
+			if _, err := h.file.WriteAt(zeros[:min(journalStep, h.size-at)], at); err != nil {
+				return j.disk.wrapError("erase "+journalName(i), err)
+			}
+		}
+		if err := h.file.Datasync(); err != nil {
+			return j.disk.wrapError("sync "+journalName(i), err)
+		}
+	}
+	return nil
+}
+
 // close waits for a running checkpoint, and closes both journal files.
 func (j *journal) close() error {
 	<-j.cleared

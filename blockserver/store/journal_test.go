@@ -1,6 +1,7 @@
 package store_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"strings"
@@ -51,6 +52,30 @@ func expectAll(t *testing.T, s *store.Store, n int) {
 		if _, err := s.Verify(t.Context(), protocol.HashOf(storetest.Random(uint64(i), 500))); err != nil {
 			t.Fatalf("block %d of %d: %v", i, n, err)
 		}
+	}
+}
+
+func TestEmptiedDiskKeepsNoContentInItsJournal(t *testing.T) {
+	disk, plain := crashfs.New(crashfs.Config{}), storetest.Random(0, 500)
+	hasContent := func() bool {
+		journal, err := durable.ReadFile(disk, "data/ashlar-journal-0", smallJournal)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return bytes.Contains(journal, plain)
+	}
+	s := openSmall(t, disk)
+	storeAll(t, s, 1)
+	if _, err := s.Delete(t.Context(), protocol.HashOf(plain), version(2)); err != nil || !hasContent() {
+		t.Fatalf("the journal must still have the deleted block: %v", err)
+	}
+	if err := s.Close(); err != nil || hasContent() {
+		t.Fatalf("the journal must be erased: %v", err)
+	}
+	s = openSmall(t, disk)
+	defer s.Close()
+	if _, err := putBlock(s, plain, 3); err != nil {
+		t.Fatal(err)
 	}
 }
 
