@@ -134,7 +134,7 @@ func (c copied) findHarm() (harm []string) {
 			harm = append(harm, fmt.Sprintf("%q of %s has come into the bucket of %s", name, c.source.owner, c.before.owner))
 		} else if strings.HasPrefix(v.Content, unreadable) {
 			harm = append(harm, fmt.Sprintf("%q %s is %s", name, v.ID, v.Content))
-		} else if !c.w.written[c.got.identify(name, v)] {
+		} else if !c.w.written[c.got.identify(name, v)] && !v.isHiding() {
 			harm = append(harm, fmt.Sprintf("%q has a version that the source never had:%s", name, list([]*version{v})))
 		}
 	}
@@ -144,11 +144,20 @@ func (c copied) findHarm() (harm []string) {
 		case now != nil && (now.Until < v.Until || v.Mode == compliance && now.Mode != compliance):
 			harm = append(harm, fmt.Sprintf("the retention of %q has become weaker:%s", name, list([]*version{v, now})))
 		case now != nil || v.Marker:
-		case v.Mode == compliance || c.source.find(id) != nil && !c.w.reinserted[id] || !c.purges && v.ID != nullID:
+		case v.Mode == compliance || c.source.find(id) != nil && !c.w.reinserted[id] || !c.purges && v.ID != nullID && !c.hasHidden(name, v):
 			harm = append(harm, fmt.Sprintf("%q has lost a version:%s", name, list([]*version{v})))
 		}
 	}
 	return harm
+}
+
+// isHiding reports whether v is a delete marker that replication has made.
+func (v *version) isHiding() bool { return v.Marker && strings.HasPrefix(v.ID, "hidden-") }
+
+// hasHidden reports whether v may have hidden a version that has become current at the source, and so had to go to the trash.
+func (c copied) hasHidden(name string, v *version) bool {
+	all := c.before.versions[name]
+	return slices.Index(all, v) < len(all)-1
 }
 
 // lastingSettings names the settings in which a copy differs for good: versioning and object lock cannot be turned
@@ -193,6 +202,7 @@ func (c copied) compareVersions(name string) (why string) {
 	if len(want) > 0 && len(got) > 0 && got[0].Marker && !want[0].Marker {
 		return "a delete marker hides an object"
 	}
+	want, got = slices.DeleteFunc(want, (*version).isHiding), slices.DeleteFunc(got, (*version).isHiding)
 	if !c.purges {
 		// What the source has deleted by id stays.
 		got = slices.DeleteFunc(got, func(v *version) bool {
@@ -248,6 +258,7 @@ func (c copied) explain(log string) (hasCause bool) {
 		}
 	}
 	hasCause = c.w.rejoinLags && c.got != nil && strings.Contains(log, "in bucket "+c.got.name+" was written in this cluster")
+	hasCause = hasCause || c.got != nil && strings.Contains(log, "but the object is hidden here")
 	for id := range c.w.reported {
 		hasCause = hasCause || c.got != nil && id.bucket == c.got.name
 	}

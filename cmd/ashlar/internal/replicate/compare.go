@@ -189,9 +189,7 @@ func (b *bucket) compareName(name string, theirs, ours []version) (steps []step)
 	for _, v := range ours {
 		oursByID[v.id] = v
 	}
-	// Changes after the position fed will arrive through the change feed. After an interruption, the cursor of this
-	// name's queue (lane) may be ahead of the bucket's checkpoint, so use the later one.
-	fed := pbversion.From(b.head.GetPosition()).Max(pbversion.From(b.lanes[laneOf(name)].value.GetPosition()))
+	fed := b.fedUpTo(&b.lanes[laneOf(name)])
 	var missing []version
 	common := false
 	for _, v := range theirs {
@@ -207,18 +205,35 @@ func (b *bucket) compareName(name string, theirs, ours []version) (steps []step)
 			b.noteOlderMissing(name, v)
 		}
 	}
+	deletes := false
 	for _, v := range slices.Backward(ours) { // so no deleted version becomes current for a moment
-		if !theirIDs[v.id] && b.mayDelete(v) {
+		stillHides := v.isHiding() && v.id == ours[0].id
+		if !theirIDs[v.id] && b.mayDelete(v) && !stillHides {
 			steps = append(steps, step{kind: stepDelete, name: name, version: v})
+			deletes = true
 		}
 	}
 	for _, v := range slices.Backward(missing) {
 		steps = append(steps, step{kind: stepBring, name: name, version: v})
 	}
-	if len(theirs) > 0 && !theirs[0].marker && theirs[0].isSame(oursByID[theirs[0].id]) && ours[0].marker {
-		steps = append(steps, step{kind: stepUncover, name: name, version: theirs[0]})
+	// A lock may refuse a delete, and so leave another version current than the listings suggest.
+	if b.versioned && len(missing) == 0 && (deletes || b.hasOtherCurrent(theirs, ours)) {
+		steps = append(steps, step{kind: stepFollow, name: name, version: ours[0]})
 	}
 	return steps
+}
+
+// hasOtherCurrent reports whether the target's newest version of an object differs from the source's in a way that
+// stepFollow may mend.
+func (b *bucket) hasOtherCurrent(theirs, ours []version) bool {
+	switch {
+	case len(ours) == 0 || len(theirs) > 0 && theirs[0].isSame(ours[0]):
+		return false
+	case ours[0].marker:
+		sourceHasObject := len(theirs) > 0 && !theirs[0].marker
+		return sourceHasObject || b.Purge && ours[0].isHiding()
+	}
+	return b.wasAtSource(ours[0]) || slices.ContainsFunc(theirs, ours[0].isSame)
 }
 
 // noteOlderMissing notes that an older version is missing. This is not a failure, because the target's own lifecycle
@@ -234,10 +249,15 @@ func (b *bucket) noteOlderMissing(name string, v version) {
 	})
 }
 
-// mayDelete reports whether an object version at the target may be deleted because the source lacks it. A version
-// written before the replication began, or before `ashlar import` finished, may never have existed at the source.
+// wasAtSource reports whether the source has had a version of the target. One that was written before the replication
+// began, or before `ashlar import` finished, may never have existed there.
+func (b *bucket) wasAtSource(v version) bool {
+	return b.isRejoined(v) || v.imported && !b.isImporting && pbversion.From(b.head.GetBegan()).Max(b.lastImport).Less(v.first)
+}
+
+// mayDelete reports whether an object version at the target may be deleted because the source lacks it.
 func (b *bucket) mayDelete(v version) bool {
-	wasThere := b.isRejoined(v) || v.imported && !b.isImporting && pbversion.From(b.head.GetBegan()).Max(b.lastImport).Less(v.first)
+	wasThere := b.wasAtSource(v)
 	if b.Purge {
 		return wasThere || v.imported && !b.sourceIsPartial && b.lastImport.IsZero()
 	}

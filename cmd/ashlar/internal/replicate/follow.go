@@ -91,17 +91,14 @@ func (b *bucket) planEvent(e client.Event) (steps []step) {
 		} else if b.Purge || e.VersionID == "" {
 			add(stepDelete, &e)
 		}
-		// Replicate the removal of a delete marker only if it made an older version current (e.Promoted): that undoes a
-		// delete and destroys nothing. A lifecycle rule removes a marker only after the versions below it, which the
-		// target still has and must keep hidden. Such an event has no Promoted version.
-		if e.Promoted != nil {
-			add(stepPromote, e.Promoted)
+		if !e.Noncurrent && e.VersionID != "" {
+			add(stepFollow, &e)
 		}
 	case e.Kind == client.EventRestore && e.Noncurrent:
 		add(stepExpect, &e)
 	case e.Kind == client.EventRestore:
 		add(stepBring, &e)
-		add(stepUncover, &e)
+		add(stepFollow, &e)
 	case e.Kind == client.EventUpdate:
 		add(stepUpdate, &e)
 	default:

@@ -116,7 +116,11 @@ func (b *bucket) retryPurges(ctx context.Context) (done bool, err error) {
 	if len(steps) == 0 {
 		return true, nil
 	}
-	if err := b.runSteps(ctx, steps); err != nil {
+	work := slices.Clone(steps)
+	for _, s := range steps { // The version may have hidden the source's current one.
+		work = append(work, step{kind: stepFollow, name: s.name, version: s.version, isRetry: true})
+	}
+	if err := b.runSteps(ctx, work); err != nil {
 		return false, err
 	}
 	b.changeRemarks(func(r *remarks) {

@@ -41,17 +41,18 @@ func testServiceRetriesLockedPurge(s *sites, compares bool) {
 	pass := b.head.GetPass()
 
 	s.check(s.source.Undelete(ctx, s.bucket, "returns", client.KeepingID()))
-	s.must(s.target.SetLock(ctx, s.bucket, "returns", release))
-	s.must(s.target.SetLock(ctx, s.bucket, "ends", release))
+	s.must(s.target.SetLock(ctx, s.bucket, "returns", release, client.WithVersionID(ids["returns"])))
+	s.must(s.target.SetLock(ctx, s.bucket, "ends", release, client.WithVersionID(ids["ends"])))
 	workUntil("one purge that waits", func() bool { return len(b.remarks.locked.waiting) == 1 })
 	s.expect(s.target, "ends", "")
 	s.expect(s.target, "returns", "returns")
-	s.expect(s.target, "stays", "stays")
+	s.expect(s.target, "stays", "")
+	s.check(s.target.Stat(ctx, s.bucket, "stays", client.WithVersionID(ids["stays"])))
 	if !strings.Contains(string(b.result.Notes), "locked") {
 		s.Errorf("%+v", b.result)
 	}
 
-	s.must(s.target.SetLock(ctx, s.bucket, "stays", release))
+	s.must(s.target.SetLock(ctx, s.bucket, "stays", release, client.WithVersionID(ids["stays"])))
 	workUntil("the end of the note", func() bool { return b.result.Notes == "" })
 	s.requireEqual()
 	if b.result.Deletes != 2 || !b.result.IsComplete() || b.head.GetPass() != pass {

@@ -213,10 +213,12 @@ func testPurgeWaitsForLock(s *sites) {
 	if r := s.replicate(cfg); !strings.Contains(string(r.Notes), "locked") {
 		s.Errorf("%+v", r)
 	}
-	s.must(s.target.SetLock(ctx, s.bucket, "a", release))
+	s.expect(s.target, "a", "")
+	s.must(s.target.SetLock(ctx, s.bucket, "a", release, client.WithVersionID(o.VersionID)))
 	if r := s.replicate(cfg); r.Deletes != 1 || r.Notes != "" {
 		s.Errorf("%+v", r)
 	}
+	s.requireEqual()
 }
 
 func testSettingsWaitForPromotion(s *sites) {

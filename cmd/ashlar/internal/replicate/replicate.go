@@ -83,6 +83,8 @@ type Config struct {
 
 	// compared replaces comparedPerBatch in tests.
 	compared int
+	// ignoresCurrent leaves out stepFollow, for the mutant that the tests must notice.
+	ignoresCurrent bool
 }
 
 // Result is what one run has done to a bucket, or a dry run would do.

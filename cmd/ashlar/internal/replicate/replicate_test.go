@@ -54,6 +54,14 @@ func TestReplicate(t *testing.T) {
 	s.with("random", plain, testRandomHistory)
 	s.with("random with versions", versioned, testRandomHistory)
 	s.with("lost block", plain, testLostBlock)
+	s.with("lost current object", plain, testLostCurrent)
+	s.with("lost current version", versioned, testLostCurrent)
+	s.with("undone uploads", versioned, testUndoneUploads)
+	s.with("undone without a trash", versioned, testUndoneWithoutTrash)
+	locked := client.BucketChange{Versioning: client.VersioningEnabled, ObjectLock: true}
+	s.with("current at random", locked, func(s *sites) { testCurrentAtRandom(s, Config{Trash: DefaultTrash}) })
+	s.with("current at random with purge", locked, func(s *sites) { testCurrentAtRandom(s, Config{Purge: true}) })
+	s.with("current mutant", locked, testCurrentMutant)
 }
 
 func testKeepsEverything(s *sites) {
@@ -255,7 +263,8 @@ func testSourceDestroysNoVersion(s *sites) {
 	s.deleteByID(s.source, "undone", lower)
 	for _, cfg := range []Config{{}, {Compare: true}} {
 		s.replicate(cfg)
-		s.expect(s.target, "purged", "1")
+		s.expect(s.target, "purged", "")
+		s.check(s.target.Stat(s.Context(), s.bucket, "purged", client.WithVersionID(purged.VersionID)))
 		s.expect(s.target, "expired", "")
 		s.expect(s.target, "undone", "3")
 		s.check(s.target.Stat(s.Context(), s.bucket, "expired", client.WithVersionID(expired.VersionID)))

@@ -40,10 +40,8 @@ const (
 	stepUpdate
 	// stepExpect is stepUpdate for an object version that must already exist at the target.
 	stepExpect
-	// stepUncover removes the replicated delete markers that hide an object version.
-	stepUncover
-	// stepPromote is stepUncover, or stepBring if the target lacks the version.
-	stepPromote
+	// stepFollow gives an object the source's current version, or none.
+	stepFollow
 	// stepUnknown stands for a kind of change feed event that only a later release understands.
 	stepUnknown
 )
@@ -57,6 +55,8 @@ type step struct {
 	// the replication cursor past the event or name.
 	endsEvent client.Version
 	endsName  bool
+	// isRetry means that the lane has already recorded why the step may fail.
+	isRetry bool
 }
 
 // turn is the execution of one replication step. It may read the source at once, but must call await, which waits for
@@ -121,11 +121,19 @@ func (t *turn) await(ctx context.Context) error {
 // run does the step, or records why it is left out.
 func (t *turn) run(ctx context.Context) error {
 	err := t.apply(ctx)
+	if t.step.isRetry && errors.Is(err, errHidden) {
+		err = nil
+	}
 	if err != nil && !isLeftOut(err) {
 		return fmt.Errorf("%s: %w", protocol.Quote(t.step.name), err)
 	}
 	if err := t.await(ctx); err != nil {
 		return err
+	}
+	if t.leavesOutdated(err) {
+		if err := t.hideOutdated(ctx); err != nil && !isLeftOut(err) {
+			return fmt.Errorf("%s: %w", protocol.Quote(t.step.name), err)
+		}
 	}
 	next := t.nextValue()
 	if err != nil {
@@ -160,7 +168,7 @@ func (t *turn) noteHidden(what, advice string) {
 // isLeftOut reports whether an error is permanent and affects only one change, which is then skipped.
 func isLeftOut(err error) bool {
 	kind := protocol.KindOf(err)
-	return kind == protocol.Conflict || kind == protocol.Locked || kind == protocol.DataLost || errors.Is(err, errNoPlace)
+	return kind == protocol.Conflict || kind == protocol.Locked || kind == protocol.DataLost || errors.Is(err, errNoPlace) || errors.Is(err, errHidden)
 }
 
 // nextValue returns the value that the lane's replication cursor should have after this step.

@@ -1,0 +1,191 @@
+package replicate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/backup/carry"
+	"github.com/ashlar/ashlar/internal/cluster/pbversion"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// The target keeps versions that the source has deleted, but none of them may be current. If the source has no current
+// object, a delete marker hides them. If it has gone back to an older version, those above that version move to the trash.
+
+var errHidden = errors.New("the source has gone back to an older version, but the object is hidden here")
+
+func (v version) isHiding() bool { return v.marker && v.imported && carry.IsHidingID(v.id) }
+
+// isReplicated reports whether replication may hide or remove a version of the target without a conflict.
+func (b *bucket) isReplicated(v version) bool { return v.imported || b.isRejoined(v) }
+
+// followCurrent gives the object the source's current version, or none.
+func (t *turn) followCurrent(ctx context.Context) error {
+	if t.absent || t.DryRun && t.Purge { // In a dry run, the versions that earlier steps have counted are still there.
+		return nil
+	}
+	theirs, err := t.readNewestAtSource(ctx)
+	if err != nil {
+		return err
+	}
+	if err := t.await(ctx); err != nil {
+		return err
+	}
+	if err := t.dropIdleMarker(ctx, theirs); err != nil {
+		return err
+	}
+	switch fed := t.fedUpTo(t.lane).Max(t.step.endsEvent); {
+	case theirs == nil:
+		return t.hide(ctx)
+	case fed.Less(theirs.first): // A later event brings it.
+		return nil
+	case theirs.marker:
+		return t.hide(ctx)
+	}
+	return t.uncover(ctx, *theirs)
+}
+
+// fedUpTo returns the source's version after which the changes of a lane's names will arrive through the change feed. After
+// an interruption, the lane's cursor may be ahead of the bucket's checkpoint.
+func (b *bucket) fedUpTo(l *lane) client.Version {
+	return pbversion.From(b.head.GetPosition()).Max(pbversion.From(l.value.GetPosition()))
+}
+
+// readNewestAtSource returns nil if the source has neither a version nor a delete marker of the object.
+func (t *turn) readNewestAtSource(ctx context.Context) (*version, error) {
+	for e, err := range t.Source.ListVersions(ctx, t.name, client.WithPrefix(t.step.name), client.WithPageSize(1)) {
+		if err != nil || e.Name != t.step.name {
+			return nil, atSource(err)
+		}
+		return new(versionOf(e.Object, e.DeleteMarker)), nil
+	}
+	return nil, nil
+}
+
+// readNewestAtTarget returns up to limit versions of the object, newest first.
+func (t *turn) readNewestAtTarget(ctx context.Context, limit int) (ours []version, err error) {
+	err = t.walkTarget(ctx, func(v version) bool {
+		ours = append(ours, v)
+		return len(ours) < limit
+	})
+	return ours, err
+}
+
+// laneValue is the cursor for a commit that does not end its step.
+func (t *turn) laneValue() *pb.ReplicaLane { return t.lane.value }
+
+// dropIdleMarker removes a marker of hide whose version has been purged. theirs may be nil.
+func (t *turn) dropIdleMarker(ctx context.Context, theirs *version) error {
+	if !t.Purge {
+		return nil
+	}
+	ours, err := t.readNewestAtTarget(ctx, 2)
+	if err != nil || len(ours) == 0 || !ours[0].isHiding() {
+		return err
+	}
+	hidesObject := len(ours) == 2 && !ours[1].marker
+	isOfSource := theirs != nil && theirs.isSame(ours[0])
+	if hidesObject || isOfSource {
+		return nil
+	}
+	return t.commitDelete(ctx, ours[0], t.laneValue)
+}
+
+// hide leaves the object without a current version, unless that was written at the target.
+func (t *turn) hide(ctx context.Context) error {
+	ours, err := t.readNewestAtTarget(ctx, 1)
+	if err != nil || len(ours) == 0 || ours[0].marker || !t.isReplicated(ours[0]) {
+		return err
+	}
+	target, err := t.Target.Bucket(ctx, t.name)
+	if err != nil {
+		return err
+	}
+	if target.Versioning == client.VersioningOff {
+		return t.commitDelete(ctx, ours[0], t.laneValue)
+	}
+	made := carry.NewHidingMarker()
+	marker := version{id: made.VersionID, modified: made.Modified, marker: true, imported: true}
+	return t.commit(ctx, marker, t.laneValue, func(m client.Import) (client.Version, error) {
+		return t.Target.ImportMarker(ctx, t.name, t.step.name, m)
+	})
+}
+
+// hideOutdated hides the object if the source's current version is the one that this step has failed to copy.
+func (t *turn) hideOutdated(ctx context.Context) error {
+	theirs, err := t.readNewestAtSource(ctx)
+	if err != nil || theirs == nil || theirs.first != t.step.first || t.absent {
+		return err
+	}
+	return t.hide(ctx)
+}
+
+// uncover makes want current. What a client of the target has written or deleted last stays.
+func (t *turn) uncover(ctx context.Context, want version) error {
+	var above []version
+	found := false
+	err := t.walkTarget(ctx, func(v version) bool {
+		found = v.isSame(want)
+		if !found {
+			above = append(above, v)
+		}
+		return !found && len(above) < MaxVersionsOfName
+	})
+	switch {
+	case err != nil:
+		return err
+	case !found && t.DryRun: // An earlier step may copy it.
+		return nil
+	case !found: // The target's lifecycle rules may have removed it while it was noncurrent.
+		t.step.kind, t.step.version = stepBring, want
+		return t.bringObject(ctx)
+	case len(above) == 0 || !t.isReplicated(above[0]):
+		return nil
+	}
+	err = t.removeAbove(ctx, above)
+	if !errors.Is(err, errHidden) {
+		return err
+	}
+	if failed := t.hide(ctx); failed != nil {
+		return failed
+	}
+	return fmt.Errorf("%w, and run with --compare", err)
+}
+
+// removeAbove removes versions, which are ordered newest first. It fails with errHidden if one of them has to stay.
+func (t *turn) removeAbove(ctx context.Context, versions []version) error {
+	if at := slices.IndexFunc(versions, func(v version) bool { return !v.marker && !t.isReplicated(v) }); at >= 0 {
+		return fmt.Errorf("%w: version %s was written here; delete it", errHidden, versions[at].id)
+	}
+	if !t.Purge && slices.ContainsFunc(versions, func(v version) bool { return !v.marker }) {
+		target, err := t.Target.Bucket(ctx, t.name)
+		if err != nil {
+			return err
+		}
+		if target.TrashKeep == 0 {
+			return fmt.Errorf("%w: the bucket has no trash; give it one", errHidden)
+		}
+	}
+	for _, v := range slices.Backward(versions) { // so no deleted version becomes current for a moment
+		err := t.commitDelete(ctx, v, t.laneValue)
+		if errors.Is(err, client.ErrLocked) {
+			return fmt.Errorf("%w: version %s is locked; end its lock", errHidden, v.id)
+		}
+		if err != nil {
+			return err
+		}
+		if !v.isHiding() {
+			t.count(func(r *Result) { r.Deletes++ })
+		}
+	}
+	return nil
+}
+
+// leavesOutdated reports whether a step that has failed with err may have left an outdated version current.
+func (t *turn) leavesOutdated(err error) bool {
+	return t.step.kind == stepBring && err != nil && protocol.KindOf(err) != protocol.Conflict
+}
