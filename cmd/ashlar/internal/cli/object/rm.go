@@ -43,8 +43,8 @@ func RmCommand(a *app.App) *cobra.Command {
 			"long they are kept.\n\n" +
 			"In a bucket with versioning, a deleted object stays as a noncurrent version behind a delete marker.\n" +
 			"--version-id deletes one version or marker; if it was the newest, the one before takes its place.\n" +
-			"--all-versions deletes all of them, also with -r. With --all-versions or a filter, the deletion does\n" +
-			"not run in the background, so it stops when you stop rm.\n\n" + cmdutil.FilterHelp,
+			"--all-versions deletes all of them, also with -r; locked versions stay behind a delete marker. With\n" +
+			"--all-versions or a filter, the deletion does not run in the background, so it stops when you stop rm.\n\n" + cmdutil.FilterHelp,
 		Example: "  ashlar rm docs/notes.txt\n  ashlar rm -r src/go\n  ashlar rm -r src/go --no-wait\n  ashlar rm docs/notes.txt --version-id v1.204",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -40,11 +40,25 @@ func (f *rmFlags) removeChosenVersions(ctx context.Context, a *app.App, c *clien
 		hasLocks = b.ObjectLock || err != nil
 	}
 	var refused error
+	// marker is a name's newest delete marker in a dry run. It stays if a version below it is locked.
+	var marker *client.VersionEntry
+	planMarker := func() {
+		if marker != nil {
+			planVersion(a, o.Bucket, *marker, done)
+		}
+		marker = nil
+	}
 	versions := func(yield func(client.VersionEntry, error) bool) {
+		defer planMarker()
 		for e, err := range c.ListVersions(ctx, o.Bucket, client.WithPrefix(o.Below())) {
 			listed = true
+			if e.Latest {
+				planMarker()
+			}
 			switch {
 			case err == nil && !f.choice.Filter.Includes(strings.TrimPrefix(e.Name, o.Below())):
+			case err == nil && hasLocks && e.Latest && e.DeleteMarker:
+				marker = &e
 			case err == nil && f.choice.DryRun:
 				if hasLocks && !e.DeleteMarker {
 					err = f.previewLock(ctx, c, o.Bucket, e)
@@ -52,6 +66,7 @@ func (f *rmFlags) removeChosenVersions(ctx context.Context, a *app.App, c *clien
 				if refused = cmp.Or(refused, err); err == nil {
 					planVersion(a, o.Bucket, e, done)
 				} else if errors.Is(err, client.ErrLocked) {
+					marker = nil
 					a.Screen.Notef("ashlar: would stay: %s", protocol.AsError(err).Detail)
 				} else {
 					refused = err

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
@@ -38,56 +40,121 @@ func versionRow(e client.VersionEntry) []string {
 	return []string{e.VersionID, age, size, text.Time(e.Modified.Local()), text.SafeName(e.Name)}
 }
 
-// removeVersions deletes versions and markers by their ids. The newest of each name goes last, so that readers
-// never see an older one in its place.
+// removeVersions deletes versions and markers by their ids. The newest of each name goes last, and a name whose versions
+// cannot all go keeps a delete marker, so that readers never see an older version in its place.
 func removeVersions(
 	ctx context.Context, c *client.Client, o location.Object,
 	versions iter.Seq2[client.VersionEntry, error], done *removal, opts ...client.Option,
 ) error {
-	var batch, newest []client.Deletion
-	var refused error
-	found, locked := false, uint64(0)
-	send := func() error {
-		var due time.Time
-		outcomes, err := c.DeleteVersions(ctx, o.Bucket, batch, append(opts, client.WithTrashDue(&due))...)
-		for _, d := range outcomes {
-			switch {
-			case d.Err == nil && d.DeleteMarker:
-				done.Markers++
-			case d.Err == nil:
-				done.add(1, due)
-			case !errors.Is(d.Err, client.ErrNotFound):
-				if refused = cmp.Or(refused, d.Err); errors.Is(d.Err, client.ErrLocked) {
-					locked++
-				}
-			}
-		}
-		batch = batch[:0]
-		return err
-	}
+	r := versionRemover{client: c, bucket: o.Bucket, opts: opts, done: done, remaining: map[string]error{}}
+	found := false
 	for e, err := range versions {
-		if err == nil && len(batch) >= protocol.MaxDeleteBatch {
-			err = send()
+		if err == nil && len(r.older)+len(r.newest) >= protocol.MaxDeleteBatch {
+			err = r.flush(ctx, e.Name)
 		}
 		if found = true; err != nil {
 			return err
 		}
-		// Position is a stable version id. Unlike the id "null", it cannot match a null version that is written
-		// concurrently.
-		if d := (client.Deletion{Name: e.Name, VersionID: e.Position()}); e.Latest {
-			batch, newest = append(batch, newest...), []client.Deletion{d}
+		if e.Latest {
+			r.newest = append(r.newest, e)
 		} else {
-			batch = append(batch, d)
+			r.older = append(r.older, e)
 		}
 	}
 	if !found {
 		return protocol.Errorf(protocol.NotFound, "%s has no version; `ashlar ls --versions BUCKET/` lists what is there", text.SafeName(o.String()))
 	}
-	batch = append(batch, newest...)
-	if err := send(); err != nil || locked < 2 {
-		return cmp.Or(err, refused)
+	if err := r.flush(ctx, ""); err != nil || r.locked < 2 {
+		return cmp.Or(err, r.refused)
 	}
-	return app.WithHint(refused, text.Count(locked, "locked version")+" remain")
+	return app.WithHint(r.refused, text.Count(r.locked, "locked version")+" remain")
+}
+
+// versionRemover is the state of removeVersions.
+type versionRemover struct {
+	client *client.Client
+	bucket string
+	opts   []client.Option
+	done   *removal
+	// older and newest are the listed versions that wait for flush.
+	older, newest []client.VersionEntry
+	// remaining has the refusal of a version, for each name whose newest version has not been handled.
+	remaining map[string]error
+	refused   error
+	locked    uint64
+}
+
+// flush deletes the waiting versions, except the newest one of unfinished, a name that has more in the listing.
+func (r *versionRemover) flush(ctx context.Context, unfinished string) error {
+	if err := r.deleteByID(ctx, r.older); err != nil {
+		return err
+	}
+	var last, uncovering, waiting []client.VersionEntry
+	for _, e := range r.newest {
+		switch refusal := r.remaining[e.Name]; {
+		case e.Name == unfinished:
+			waiting = append(waiting, e)
+		case refusal == nil:
+			last = append(last, e)
+		case errors.Is(refusal, client.ErrLocked) && !e.DeleteMarker:
+			uncovering = append(uncovering, e)
+		}
+	}
+	if err := r.deleteByID(ctx, last); err != nil {
+		return err
+	}
+	isUnlocked := func(e client.VersionEntry) bool { return !errors.Is(r.remaining[e.Name], client.ErrLocked) }
+	if _, err := r.hide(ctx, slices.DeleteFunc(last, isUnlocked)); err != nil {
+		return err
+	}
+	hidden, err := r.hide(ctx, uncovering)
+	if err != nil {
+		return err
+	}
+	err = r.deleteByID(ctx, hidden)
+	maps.DeleteFunc(r.remaining, func(name string, _ error) bool { return name != unfinished })
+	r.older, r.newest = nil, waiting
+	return err
+}
+
+// hide puts a delete marker above each of these objects that is still current, and returns those.
+func (r *versionRemover) hide(ctx context.Context, current []client.VersionEntry) (hidden []client.VersionEntry, err error) {
+	var batch []client.Deletion
+	for _, e := range current {
+		batch = append(batch, client.Deletion{Name: e.Name, IfVersion: e.Version})
+	}
+	outcomes, err := r.client.DeleteVersions(ctx, r.bucket, batch)
+	for i, d := range outcomes {
+		if d.Err == nil {
+			hidden = append(hidden, current[i])
+		}
+	}
+	return hidden, err
+}
+
+func (r *versionRemover) deleteByID(ctx context.Context, versions []client.VersionEntry) error {
+	var batch []client.Deletion
+	for _, e := range versions {
+		// Position is a stable version id. Unlike the id "null", it cannot match a null version that is written
+		// concurrently.
+		batch = append(batch, client.Deletion{Name: e.Name, VersionID: e.Position()})
+	}
+	var due time.Time
+	outcomes, err := r.client.DeleteVersions(ctx, r.bucket, batch, append(r.opts, client.WithTrashDue(&due))...)
+	for i, d := range outcomes {
+		switch {
+		case d.Err == nil && d.DeleteMarker:
+			r.done.Markers++
+		case d.Err == nil:
+			r.done.add(1, due)
+		case !errors.Is(d.Err, client.ErrNotFound):
+			r.refused, r.remaining[batch[i].Name] = cmp.Or(r.refused, d.Err), d.Err
+			if errors.Is(d.Err, client.ErrLocked) {
+				r.locked++
+			}
+		}
+	}
+	return err
 }
 
 // findRestorable returns the version that undelete brings back: the one with this id, or else the newest that is
