@@ -48,3 +48,9 @@ func FollowProxy(cfg Config, r *http.Request) (remote, endpoint string) {
 	q.followProxy()
 	return r.RemoteAddr, q.endpoint()
 }
+
+// IgnoringCurrent returns the mutant of m that leaves outdated versions current.
+func IgnoringCurrent(m Import) Import {
+	m.ignoresCurrent = true
+	return m
+}

@@ -25,8 +25,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// An import keeps no list of what it has done. It lists both sides, and copies what is missing. So the same code does
-// the initial sync, resumes, catches up and verifies.
+// An import keeps no list of what it has done. It lists both sides, and copies what is missing, unless clients have deleted
+// it here (import_census.go). So the same code does the initial sync, resumes, catches up and verifies.
 
 const (
 	// DefaultImportParallel and MaxImportParallel are the default and the limit of Import.Parallel.
@@ -47,7 +47,7 @@ type Import struct {
 	// Delete propagates removals: imported object versions and legal holds that no longer exist at the source are
 	// removed from this cluster.
 	Delete bool
-	// Overwrite replaces objects and settings that were written in this cluster.
+	// Overwrite replaces objects and settings that were written in this cluster, and brings back what was deleted here.
 	Overwrite bool
 	// SkipFailed imports an object's newer versions even if an older one has failed. The failed version cannot be added
 	// later.
@@ -80,6 +80,9 @@ type Import struct {
 	// Move is set by `ashlar minio server`, and others leave it nil. With OnlySettings, the import then begins the move of each
 	// bucket. Otherwise it copies the names that MinIO still owns, and changes no setting.
 	Move *moving.Move
+
+	// ignoresCurrent leaves out settleCurrent, for the mutant that the tests must notice.
+	ignoresCurrent bool
 }
 
 // ImportSource says how to reach the other store.
@@ -273,6 +276,8 @@ type bucketImport struct {
 	isFreed bool
 	// keepsAges is client.Import.KeepsAge for an import that is no move.
 	keepsAges bool
+	// census is nil if the run takes none.
+	census *censusTaker
 	// previewed has the settings that a dry run would have stored so far.
 	previewed map[*carry.BucketProperty][]byte
 

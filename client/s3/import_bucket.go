@@ -29,6 +29,8 @@ type importMemory struct {
 	Shared bool `json:"shared,omitempty"`
 	// Brought holds a hash of each bucket setting, as of the last run that found it equal in source and destination.
 	Brought map[string]string `json:"brought,omitempty"`
+	// Censuses are ordered by their runs.
+	Censuses []census `json:"censuses,omitempty"`
 }
 
 func (b *bucketImport) cursorName(kind string) string {

@@ -43,7 +43,8 @@ func (o ownVersion) is(v remote.Version) bool {
 
 // namePlan is the import's plan for all versions of one object name. Each list is ordered oldest first.
 type namePlan struct {
-	present, missing []remote.Version
+	name                     string
+	theirs, present, missing []remote.Version
 	// here holds the versions that this cluster already has, keyed by the source's version id.
 	here map[string]ownVersion
 	// misplaced is the source's latest version, if this cluster has it but orders it before another of the source's
@@ -59,15 +60,32 @@ type namePlan struct {
 	conflict bool
 	// replaces means that importing a missing version overwrites an existing object.
 	replaces bool
+	// null is the null version here, if it was imported.
+	null *ownVersion
+	// isHidden means that an earlier run has hidden the name. hasFailed is set when a failure of this run may leave another
+	// version current than the source's.
+	isHidden, hasFailed bool
 }
 
-func planName(theirs []remote.Version, ours []ownVersion) (p namePlan) {
+// planName needs a version on at least one side.
+func planName(theirs []remote.Version, ours []ownVersion) *namePlan {
+	p := &namePlan{theirs: theirs}
+	if len(theirs) > 0 {
+		p.name = theirs[0].Name
+	} else {
+		p.name = ours[0].Name
+	}
+	hiding, ours := splitHiding(theirs, ours)
+	p.isHidden = len(hiding) > 0
 	here := make(map[string]ownVersion, len(ours))
 	for _, o := range ours {
 		here[o.ID] = o
 	}
 	p.here = map[string]ownVersion{}
 	null, hasNull := here[protocol.NullVersionID]
+	if null.imported {
+		p.null = &null
+	}
 	for _, v := range theirs {
 		if o, found := here[importedID(v)]; found && o.is(v) {
 			v.Modified, p.here[v.ID] = o.Modified, o
@@ -135,16 +153,21 @@ func (b *bucketImport) listing() remote.Listing {
 
 // pairNames calls fn for each object name in the source or the destination, with its versions in both.
 func (b *bucketImport) pairNames(ctx context.Context, listing remote.Listing, fn func([]remote.Version, []ownVersion)) error {
-	next, stop := iter.Pull2(b.ownNames(ctx, b.place.Prefix, b.place.After))
+	pull, stop := iter.Pull2(b.ownNames(ctx, b.place.Prefix, b.place.After))
 	defer stop()
-	ours, ownErr, _ := next()
+	next := func() ([]ownVersion, error) {
+		ours, err, _ := pull()
+		b.census.noteListed(ours)
+		return ours, err
+	}
+	ours, ownErr := next()
 	highest := ""
 	for theirs, err := range b.store.Names(ctx, listing) {
 		if err != nil {
 			return fmt.Errorf("listing the source: %w", err)
 		}
 		name := theirs[0].Name
-		for ; len(ours) > 0 && ours[0].Name < name; ours, ownErr, _ = next() {
+		for ; len(ours) > 0 && ours[0].Name < name; ours, ownErr = next() {
 			fn(nil, ours)
 		}
 		var same []ownVersion
@@ -153,7 +176,7 @@ func (b *bucketImport) pairNames(ctx context.Context, listing remote.Listing, fn
 			return ownErr
 		case len(ours) > 0 && ours[0].Name == name:
 			same = ours
-			ours, ownErr, _ = next()
+			ours, ownErr = next()
 		case name < highest: // Not every store sorts as S3 does.
 			if same, err = b.findOwnName(ctx, name); err != nil {
 				return err
@@ -162,7 +185,7 @@ func (b *bucketImport) pairNames(ctx context.Context, listing remote.Listing, fn
 		highest = max(highest, name)
 		fn(theirs, same)
 	}
-	for ; len(ours) > 0; ours, ownErr, _ = next() {
+	for ; len(ours) > 0; ours, ownErr = next() {
 		fn(nil, ours)
 	}
 	return ownErr
@@ -232,6 +255,7 @@ const maxNamedOutvoted = 100
 
 // bringObjects imports the versions of each name in order.
 func (b *bucketImport) bringObjects(ctx context.Context) error {
+	b.beginCensus()
 	work, unlisted := b.newNameGroup(ctx), map[string]bool{}
 	if protocol.CheckName(b.place.Prefix) == nil && b.Move == nil {
 		unlisted[b.place.Prefix] = true
@@ -271,7 +295,13 @@ func (b *bucketImport) bringObjects(ctx context.Context) error {
 		b.warn(remote.Version{}, "%d objects have versions that MinIO did not show, and the first %d are named; a drive may have been offline",
 			outvoted, maxNamedOutvoted)
 	}
-	return b.bringUnlisted(ctx, unlisted)
+	if err := b.bringPostponed(ctx); err != nil {
+		return err
+	}
+	if err := b.bringUnlisted(ctx, unlisted); err != nil {
+		return err
+	}
+	return b.storeCensus(ctx)
 }
 
 // bringListedName imports a name as the two listings have shown it.
@@ -279,7 +309,14 @@ func (b *bucketImport) bringListedName(ctx context.Context, theirs []remote.Vers
 	if len(theirs) > 0 && theirs[0].Err != nil {
 		return b.check(ctx, theirs[0], theirs[0].Err)
 	}
-	if err := b.bringName(ctx, planName(theirs, ours)); err != nil || !b.Verify || len(theirs) == 0 {
+	if len(theirs)+len(ours) == 0 {
+		return nil
+	}
+	p := planName(theirs, ours)
+	if b.census.postpone(p) {
+		return nil
+	}
+	if err := b.bringName(ctx, p); err != nil || !b.Verify || len(theirs) == 0 {
 		return err
 	}
 	return b.check(ctx, remote.Version{Name: theirs[0].Name}, b.onlyVerified(b.verifyCurrent(ctx, theirs[0].Name, ours)))
@@ -316,7 +353,20 @@ func (b *bucketImport) check(ctx context.Context, v remote.Version, err error) e
 
 // bringName imports the versions of one object, and reports failures as import problems. It returns only errors that
 // affect other objects too.
-func (b *bucketImport) bringName(ctx context.Context, p namePlan) error {
+func (b *bucketImport) bringName(ctx context.Context, p *namePlan) error {
+	err := b.changeVersions(ctx, p)
+	if err != nil && endsImport(ctx, err) {
+		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxLastSettling)
+		defer cancel()
+		ctx = last
+	}
+	if failed := b.settleCurrent(ctx, p); err == nil {
+		return failed
+	}
+	return err
+}
+
+func (b *bucketImport) changeVersions(ctx context.Context, p *namePlan) error {
 	for _, v := range p.present {
 		b.countPresent(v)
 		if err := b.check(ctx, v, cmp.Or(b.completePartTable(ctx, v, p.here[v.ID]), b.compareVersion(ctx, v, p.here[v.ID]))); err != nil {
@@ -324,12 +374,14 @@ func (b *bucketImport) bringName(ctx context.Context, p namePlan) error {
 		}
 	}
 	if p.misplaced != nil {
-		if err := b.check(ctx, *p.misplaced, b.makeCurrent(ctx, *p.misplaced)); err != nil {
+		err := b.makeCurrent(ctx, *p.misplaced)
+		p.hasFailed = err != nil
+		if err := b.check(ctx, *p.misplaced, err); err != nil {
 			return err
 		}
 	}
 	for _, v := range p.late {
-		b.lose(v, "the version is missing, and newer versions are here already; to import it, delete those by their ids and import again")
+		b.lose(v, "the version is missing, and newer versions are here already; to import it, delete those by their ids and import with --overwrite")
 	}
 	if err := b.bringMissing(ctx, p); err != nil || b.isFreed {
 		return err
@@ -340,7 +392,11 @@ func (b *bucketImport) bringName(ctx context.Context, p namePlan) error {
 	}
 	// A delete marker is removed after the versions that it hides.
 	for _, o := range p.surplus {
-		if err := b.check(ctx, o.Version, b.dropVersion(ctx, o.Version)); err != nil {
+		err := b.dropVersion(ctx, o.Version)
+		if errors.Is(err, client.ErrLocked) {
+			p.hasFailed = true
+		}
+		if err := b.check(ctx, o.Version, err); err != nil {
 			return err
 		}
 	}
@@ -352,7 +408,7 @@ func (b *bucketImport) bringName(ctx context.Context, p namePlan) error {
 func (b *bucketImport) makeCurrent(ctx context.Context, v remote.Version) error {
 	switch {
 	case !v.Marker:
-		return errors.New("the version is current at the source, and not here; delete the versions after it by their ids, and import again")
+		return errors.New("the version is current at the source, and not here; delete the versions after it by their ids, and import with --overwrite")
 	case b.Verify:
 		return errors.New("the object is deleted at the source, and its delete marker is not current here; import again")
 	case b.writes():
@@ -371,7 +427,7 @@ func (b *bucketImport) makeCurrent(ctx context.Context, v remote.Version) error 
 	return nil
 }
 
-func (b *bucketImport) bringMissing(ctx context.Context, p namePlan) error {
+func (b *bucketImport) bringMissing(ctx context.Context, p *namePlan) error {
 	for i, v := range p.missing {
 		var err error
 		switch {
@@ -385,6 +441,10 @@ func (b *bucketImport) bringMissing(ctx context.Context, p namePlan) error {
 			b.lose(v, "it would replace an object that may be from the bucket's other source (%s); move that away, or import with --overwrite", b.otherSource)
 		default:
 			err = b.bringVersion(ctx, v)
+			p.hasFailed = p.hasFailed || err != nil
+			if err == nil {
+				b.census.noteCopied(v, p)
+			}
 		}
 		if err := b.check(ctx, v, err); err != nil {
 			return err
@@ -424,6 +484,7 @@ func (b *bucketImport) dropVersion(ctx context.Context, v remote.Version) error 
 		if _, err := b.Client.ImportDelete(ctx, b.place.Into, v.Name, client.Import{VersionID: v.ID, Modified: v.Modified}); err != nil {
 			return fmt.Errorf("it is gone at the source, and cannot be deleted here: %w", err)
 		}
+		b.census.note(v, -1)
 	}
 	b.count(func(p *ImportProgress) { p.Deleted++ })
 	return nil

@@ -46,6 +46,7 @@ func TestImport(t *testing.T) {
 		"TwoSources": with(testImportTwoSources), "OddHeaders": with(testImportOddHeaders), "Refusals": with(testImportRefusals),
 		"BlindListing": with(testImportBlindListing), "Unlisted": with(testImportUnlisted), "WrongOrder": with(testImportWrongOrder), "Quota": with(testImportQuota),
 		"RefusedPrefix": with(testImportRefusedPrefix), "DryRun": with(testImportDryRun), "HeaderBytes": with(testImportHeaderBytes),
+		"Repeated": with(testImportRepeated), "Current": with(testImportCurrent), "CurrentMutant": with(testImportCurrentMutant),
 		"EventHolds": with(testImportEventHolds), "UnknownElements": with(testImportUnknownElements),
 	})
 }
@@ -288,6 +289,7 @@ func testImportFailedVersion(_ *testing.T, w *importWorld) {
 		return false
 	})
 	w.run(s3.Import{}, s3.ImportProgress{Copied: 1}, "403", "waits for an older version")
+	w.to.must(404, "GET", "/"+w.bucket+"/name", "")
 	w.run(s3.Import{SkipFailed: true}, s3.ImportProgress{Copied: 1, Present: 1}, "403")
 	w.fault.Store(nil)
 	w.run(s3.Import{}, s3.ImportProgress{Present: 2}, "newer versions are here")
@@ -412,6 +414,7 @@ func testImportStopped(t *testing.T, w *importWorld) {
 		}
 	}
 	wantCursors(2)
+	w.to.must(404, "GET", "/"+w.bucket+"/name", "")
 	w.fault.Store(nil)
 	w.run(s3.Import{}, s3.ImportProgress{Copied: 2, Present: 2})
 	w.wantSame()
@@ -445,5 +448,6 @@ func testImportDryRun(t *testing.T, w *importWorld) {
 	both(s3.ImportProgress{Copied: 2}, "access control list", "--allow-unencrypted")
 	w.from.must(200, "PUT", at+"/held?legal-hold", "<LegalHold><Status>OFF</Status></LegalHold>")
 	w.from.must(204, "DELETE", at+"/held?versionId="+held, "")
-	both(s3.ImportProgress{Present: 1}, "access control list", "--allow-unencrypted", "cannot be deleted here")
+	both(s3.ImportProgress{Present: 1}, "access control list", "cannot be deleted here", "--allow-unencrypted")
+	w.to.must(404, "GET", at+"/held", "")
 }

@@ -132,7 +132,8 @@ func (b *bucketImport) bringUnlistedName(ctx context.Context, name string) error
 	if len(p.missing) == 0 {
 		return errors.New("the source does not list it, and another version is current there; delete the newer ones here by their ids")
 	}
-	return b.bringMissing(ctx, p)
+	p.surplus = nil // Only the current version is known.
+	return b.bringName(ctx, p)
 }
 
 // compareCount warns if the source listed fewer objects than MinIO's usage statistics show. It is only a warning,

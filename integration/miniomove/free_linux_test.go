@@ -198,8 +198,9 @@ func TestImportAfterFreeDeletesNothing(t *testing.T) {
 	w.choose("keep", w.refused("MinIO has changed"))
 	w.startOnVolume()
 	w.expect(exitPartial, "stays: files/later", w.freeLine("--yes")...)
-	w.expect(exitPartial, "leave out --delete", w.importLine("--delete")...)
-	w.expect(0, "copied 1 version", w.importLine()...)
+	w.expect(exitPartial, "leave out --delete", w.importLine("files", "--delete")...)
+	w.expect(4, "name what you want back", w.importLine()...)
+	w.expect(0, "copied 1 version", w.importLine("files")...)
 	w.expect(0, "files", w.importLine("--verify")...)
 	w.expectStatus(http.StatusOK, "GET /files/freed", "GET /files/deleted", "GET /files/later")
 }

@@ -40,7 +40,7 @@ var (
 	ImportIncomplete = define(Kind{
 		code: "import-incomplete", severity: warning, topic: topicSites, page: "use/import.md",
 		cause:  "An import or the move from MinIO has left out objects or settings.",
-		remedy: "Repeat an import only before clients use the bucket, because it brings back what they have deleted. Keep the source until nothing that you need is missing.",
+		remedy: "Remove the cause, and import again. Keep the source until nothing that you need is missing.",
 	})
 	ImportWarned = define(Kind{
 		code: "import-warned", severity: note, topic: topicSites, page: "use/import.md",

@@ -19,10 +19,10 @@ type importKind struct {
 var (
 	plainImport = importKind{
 		name: "the import",
-		incomplete: "the same `ashlar import`, without --quick, lists everything that is missing and copies what it can, but it also brings back what clients have deleted here; " +
+		incomplete: "the same `ashlar import`, without --quick, lists everything that is missing and copies what it can; " +
 			"differences found by --verify are reported until --verify passes",
 		warned:     "the same `ashlar import` with --dry-run lists the warnings",
-		unfinished: "if it is not running, the same `ashlar import` resumes it, and also brings back what clients have deleted here",
+		unfinished: "if it is not running, the same `ashlar import` resumes it, and may bring back what clients have deleted here since it began",
 		reword:     func(example string) string { return example },
 	}
 	moveFromMinIO = importKind{

@@ -105,7 +105,7 @@ func (r *run) blockForLosses(lost losses, skip string) error {
 		steps[0].Text = "see the manual if you have MINIO_KMS_SECRET_KEY; otherwise " + steps[0].Text
 	}
 	steps = append(steps, movestatus.Step{
-		Text:   "end the move without these items, which stay in MinIO's files and are no longer served; older versions become current where there are any",
+		Text:   "end the move without these items, which stay in MinIO's files and are no longer served; an object whose current version is among them counts as deleted",
 		Choice: skip, LosesData: true,
 	})
 	why := text.Count(lost.count, "item") + " cannot be copied, so these buckets have not moved: " + nameBuckets(r.move.Buckets()) + "; the log has the full list"

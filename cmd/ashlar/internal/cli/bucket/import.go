@@ -121,7 +121,7 @@ func ImportCommand(a *app.App) *cobra.Command {
 	flags.BoolVar(&m.Verify, "verify", false, "copy nothing; read every version on both sides, list the differences, and record them for ashlar doctor")
 	flags.BoolVar(&m.Quick, "quick", false, "do not look for changed tags and locks of versions that are here already")
 	flags.BoolVar(&m.Delete, "delete", false, "delete imported versions that are gone at the source, and lift legal holds that are lifted there")
-	flags.BoolVar(&m.Overwrite, "overwrite", false, "also replace objects, settings and identities that were written in this cluster")
+	flags.BoolVar(&m.Overwrite, "overwrite", false, "also replace objects, settings and identities that were written in this cluster, and bring back deleted objects")
 	flags.BoolVar(&m.SkipFailed, "ignore-failed", false, "copy newer versions although an older one has failed; it cannot be added later")
 	flags.BoolVar(&m.AllowUnencrypted, "allow-unencrypted", false, "import what the source encrypts at rest, although this cluster does not require encryption")
 	flags.StringVar(&f.identities, "identities", "", "import users and policies from this `file` or folder, the export of a MinIO; - is standard input")

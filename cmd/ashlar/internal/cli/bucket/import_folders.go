@@ -54,6 +54,11 @@ func (f *importFlags) importFolders(cmd *cobra.Command, a *app.App, m s3.Import,
 	return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 		m.Client, m.Source.MinIO, m.BytesPerSecond = c, &folders, f.source.BytesPerSecond
 		if miniomode.HasStoreOf(c.Cluster(), drives) {
+			if len(places) == 0 && !m.DryRun && !m.Verify && !m.Overwrite {
+				return protocol.Errorf(protocol.Conflict,
+					"this store has moved in from these folders, so an import would bring back all objects, buckets and users that clients have deleted since; "+
+						"name what you want back as BUCKET or BUCKET/PREFIX")
+			}
 			m.BarePrefixes = true
 			a.Screen.Notef("this store has moved in from these folders, so what clients have deleted since counts as missing, and an import brings it back. " +
 				"A whole bucket comes with its policy and its rules, and BUCKET/PREFIX without them")

@@ -1,0 +1,95 @@
+package s3
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/backup/carry"
+	"github.com/ashlar/ashlar/internal/s3/remote"
+)
+
+// Versions arrive oldest first, so one that fails would leave an outdated one current. A delete marker of the import's own
+// hides such a name, until a later run has made the source's current version the newest one here.
+
+// maxLastSettling is how long an import that is stopped, or has failed, may take to hide the names that it has begun.
+const maxLastSettling = 5 * time.Second
+
+func (o ownVersion) isHiding() bool { return o.Marker && o.imported && carry.IsHidingID(o.ID) }
+
+// splitHiding separates the import's own delete markers from the other versions here.
+func splitHiding(theirs []remote.Version, ours []ownVersion) (hiding, others []ownVersion) {
+	for _, o := range ours {
+		isOfSource := func(v remote.Version) bool { return v.ID == o.ID }
+		if o.isHiding() && !slices.ContainsFunc(theirs, isOfSource) {
+			hiding = append(hiding, o)
+		} else {
+			others = append(others, o)
+		}
+	}
+	return hiding, others
+}
+
+// settleCurrent hides or uncovers a name after its import. It reports failures as import problems, as check does.
+func (b *bucketImport) settleCurrent(ctx context.Context, p *namePlan) error {
+	// During a move, clients read MinIO's files until the operator gives up their damaged versions.
+	mayHide := p.hasFailed && (b.Move == nil || b.SkipFailed)
+	isSettled := !mayHide && !p.isHidden
+	if isSettled || !b.writes() || b.versioning == client.VersioningOff || b.ignoresCurrent {
+		return nil
+	}
+	err := b.hideOrUncover(ctx, p, mayHide)
+	if err != nil {
+		err = fmt.Errorf("its current version here may differ from the source's: %w", err)
+	}
+	return b.check(ctx, remote.Version{Name: p.name}, err)
+}
+
+func (b *bucketImport) hideOrUncover(ctx context.Context, p *namePlan, mayHide bool) error {
+	all, err := b.findOwnName(ctx, p.name)
+	if err != nil || len(all) == 0 {
+		return err
+	}
+	hiding, ours := splitHiding(p.theirs, all)
+	isNewest := func(o ownVersion) bool { return o.ID == all[len(all)-1].ID }
+	switch newest := newestImported(ours); {
+	case !b.isOutdated(newest, p.theirs):
+	case mayHide && isNewest(newest):
+		made := carry.NewHidingMarker()
+		marker := remote.Version{Name: p.name, ID: made.VersionID, Modified: made.Modified, Marker: true}
+		err := b.writeOnce(ctx, marker, func(ctx context.Context) error {
+			_, err := b.Client.ImportMarker(ctx, b.place.Into, p.name, made)
+			return err
+		})
+		if err != nil && !errors.Is(err, client.ErrConflict) { // A conflict means that a client has written the name since.
+			return err
+		}
+	default:
+		return nil
+	}
+	for _, o := range hiding {
+		err := b.Move.Write(ctx, b.place.Into, p.name, func(ctx context.Context) error {
+			_, err := b.Client.ImportDelete(ctx, b.place.Into, p.name, client.Import{VersionID: o.ID})
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isOutdated reports whether o is an object of this source, and not the newest of its versions.
+func (b *bucketImport) isOutdated(o ownVersion, theirs []remote.Version) bool {
+	if o.Marker {
+		return false
+	}
+	at := slices.IndexFunc(theirs, func(v remote.Version) bool { return importedID(v) == o.ID && o.is(v) })
+	if at < 0 {
+		return b.isWholeSource()
+	}
+	return at < len(theirs)-1
+}
