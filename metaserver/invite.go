@@ -16,8 +16,9 @@ import (
 // InvitationTime is how long the tokens of an Invitation are valid.
 const InvitationTime = 24 * time.Hour
 
-// invitedGateways is how many gateways can use the token of an Invitation.
-const invitedGateways = 16
+// invitedMetaservers and invitedGateways are how many servers can use the tokens of an Invitation. A spare use of the
+// first would give the key of the CA.
+const invitedMetaservers, invitedGateways = 2, 16
 
 // Invitation has what the other servers and the operator of a new cluster need.
 type Invitation struct {
@@ -45,7 +46,7 @@ func (s *Server) invite(ctx context.Context) {
 		uses uint32
 		into *string
 	}{
-		{trust.Meta.String(), protocol.MaxMetaservers - 1, &i.Meta},
+		{trust.Meta.String(), invitedMetaservers, &i.Meta},
 		{trust.Block.String(), protocol.MaxJoinTokenUses, &i.Block},
 		{admin.GatewayRole, invitedGateways, &i.Gateway},
 		{trust.Admin.String(), 1, &i.Operator},

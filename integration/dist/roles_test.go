@@ -95,8 +95,11 @@ func (m *machine) mountDisks(role string) {
 func findTokens(invitation string) map[string]string {
 	words := map[string]string{"metaserver": "META-TOKEN", "blockserver": "BLOCK-TOKEN", "s3": "GATEWAY-TOKEN", "login": "ADMIN-TOKEN"}
 	tokens := map[string]string{}
-	for _, found := range regexp.MustCompile(`ashlar (?:service )?(\w+) .*--token (\S+)`).FindAllStringSubmatch(invitation, -1) {
-		tokens[words[found[1]]] = found[2]
+	for line := range strings.Lines(invitation) {
+		command := regexp.MustCompile(`ashlar (?:service )?(\w+) `).FindStringSubmatch(line)
+		if token := regexp.MustCompile(`ashlar-join\S+`).FindString(line); command != nil && token != "" {
+			tokens[words[command[1]]] = token
+		}
 	}
 	return tokens
 }

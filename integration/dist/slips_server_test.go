@@ -28,6 +28,10 @@ func (o *operator) readAsService(page, heading string) []line {
 	o.t.Helper()
 	lines := rewrite(o.read(page, heading), "ashlar server ", "ashlar service server ")
 	for i, l := range lines {
+		// Slips vary flags, and not variables.
+		if command, hasToken := strings.CutPrefix(l.command, "ASHLAR_SERVER_TOKEN=TOKEN "); hasToken {
+			lines[i].command = command + " --token TOKEN"
+		}
 		if strings.HasPrefix(l.prompt, "host") {
 			lines[i].prompt = l.host() + "#"
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/integration/machines"
+	"github.com/ashlar/ashlar/integration/server"
 )
 
 const clusterSecret = "the-secret-that-the-peers-of-the-partial-faults-share"
@@ -77,8 +78,7 @@ func (d allInOne) admit(s *Site, h *Host) error {
 	if err != nil {
 		return err
 	}
-	words := strings.Fields(line)
-	h.setFlags(words[len(words)-4:]...)
+	h.setFlags(server.ParseJoinLine(line)...)
 	return nil
 }
 

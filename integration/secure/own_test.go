@@ -71,13 +71,23 @@ func (o *own) bootstrap(flags string) {
 func (o *own) awaitLines(name string) {
 	o.t.Helper()
 	wait.Within(o.t, o.ctx, "the next lines to type", func() bool {
-		o.lines = map[string]string{}
 		text, _ := os.ReadFile(filepath.Join(o.dir, name+".log"))
-		for _, found := range regexp.MustCompile(`(?m)^  (ashlar (\w+) .*)\n`).FindAllStringSubmatch(string(text), -1) {
-			o.lines[found[2]] = found[1]
-		}
+		o.lines = findLines(string(text))
 		return len(o.lines) == 4
 	})
+}
+
+// findLines returns the lines that a first metaserver has printed, by the command. A token in a variable becomes the
+// last flag, so that tests can put other words before the line.
+func findLines(log string) map[string]string {
+	lines := map[string]string{}
+	for _, found := range regexp.MustCompile(`(?m)^  (?:ASHLAR_\w+_TOKEN=(\S+) )?(ashlar (\w+) .*)\n`).FindAllStringSubmatch(log, -1) {
+		lines[found[3]] = found[2]
+		if found[1] != "" {
+			lines[found[3]] += " --token " + found[1]
+		}
+	}
+	return lines
 }
 
 // start types a line on a machine. kill ends the server without a warning.

@@ -9,7 +9,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -103,11 +102,9 @@ func (p *production) replaceMetaDisk(names ...string) {
 // awaitLines returns what a first metaserver prints to type next, by the command.
 func (p *production) awaitLines(name string) map[string]string {
 	p.t.Helper()
-	lines := map[string]string{}
+	var lines map[string]string
 	p.await("the next lines to type", func() bool {
-		for _, found := range regexp.MustCompile(`(?m)^  (ashlar (\w+) .*)\n`).FindAllStringSubmatch(p.log(name), -1) {
-			lines[found[2]] = found[1]
-		}
+		lines = findLines(p.log(name))
 		return lines["login"] != "" // the last line
 	})
 	return lines

@@ -236,6 +236,9 @@ func (s *site) must(prompt, command string) string {
 	s.t.Helper()
 	h, user := s.parsePrompt(prompt)
 	switch {
+	case strings.HasPrefix(command, "ASHLAR_SERVER_TOKEN="):
+		s.serve(h, s.command(h, user, "exec env "+command))
+		return ""
 	case strings.HasPrefix(command, "systemctl "):
 		s.systemctl(h, strings.Fields(command)[1:])
 		return ""

@@ -64,7 +64,7 @@ func TestThreeMachinesOutliveTheFirst(t *testing.T) {
 
 	// The leader is one of the metaservers that have to retire.
 	one.Run("member", "transfer", one.Address+":7401")
-	third := three.Start(bays[5].dir, "--listen", three.Address, "--join", first.Join, "--token", first.Token)
+	third := three.Start(append([]string{bays[5].dir, "--listen", three.Address}, one.JoinWords()...)...)
 	awaitRoles(three, "one three two")
 	wait.Until(t, "the folders of the retired metaservers are gone", func() bool {
 		return !slices.ContainsFunc(bays[1:3], func(b bay) bool {

@@ -228,8 +228,13 @@ func (m *Machine) Run(args ...string) string {
 // JoinWords returns the arguments --join and --token with which another machine joins the cluster of m.
 func (m *Machine) JoinWords() []string {
 	m.t.Helper()
-	line := strings.Fields(m.Run("token", "create", "--machine"))
-	return line[len(line)-4:]
+	return ParseJoinLine(m.Run("token", "create", "--machine"))
+}
+
+// ParseJoinLine returns the arguments --join and --token for the line that `ashlar token create --machine` prints.
+func ParseJoinLine(line string) []string {
+	words := strings.Fields(line)
+	return []string{"--join", words[len(words)-1], "--token", strings.TrimPrefix(words[0], "ASHLAR_SERVER_TOKEN=")}
 }
 
 // AwaitSuccess repeats a command until it succeeds, and returns its output.

@@ -62,7 +62,7 @@ func TestALostLeaderMeans503(t *testing.T) {
 	one, others := all[0], all[1:]
 	first := one.Start("a", "--listen", one.Address)
 	for _, m := range others {
-		m.Start("a", "--listen", m.Address, "--join", first.Join, "--token", first.Token)
+		m.Start(append([]string{"a", "--listen", m.Address}, one.JoinWords()...)...)
 	}
 	awaitStatus(one, "three voters", func(s status) bool { return s.voters() == 3 })
 	one.AwaitSuccess("member", "transfer", one.Address+":7400")

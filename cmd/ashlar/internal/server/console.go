@@ -121,15 +121,16 @@ func (s *runningServer) invite(ctx context.Context, key access.Key) (string, err
 		return "", protocol.Errorf(protocol.PreconditionFailed,
 			"this machine listens on loopback, so no other can reach it; start it again with `--listen HOST`")
 	}
-	address, token, err := s.machine.Invite(ctx, key, 1, metaserver.InvitationTime)
+	address, token, err := s.machine.Invite(ctx, key, metaserver.InvitationTime)
 	return JoinLine(address, token, s.machine.IsClusterEncrypted(ctx)), err
 }
 
-// JoinLine returns the command that adds a machine.
+// JoinLine returns the command that adds a machine. The token is in a variable, because all users of a machine can see
+// the arguments of its processes.
 func JoinLine(address, token string, isEncrypted bool) string {
-	line := "ashlar server DIR... --listen HOST"
+	line := "ASHLAR_SERVER_TOKEN=" + token + " ashlar server DIR... --listen HOST"
 	if isEncrypted {
 		line += " --root-key-file FILE"
 	}
-	return line + " --join " + address + " --token " + token
+	return line + " --join " + address
 }

@@ -73,6 +73,8 @@ type Config struct {
 	// Interactive is true if Announce prints to a terminal. Any other output may be a log that others read for years,
 	// so it gets neither a recovery key nor a sign-in link.
 	Interactive bool
+	// IsJournal is true if Announce prints to systemd's journal, which gets no secret at all.
+	IsJournal bool
 	// Announce is called once, when the server accepts S3 requests.
 	Announce func(Started) error
 	// Ready is called when the start is complete.
@@ -110,8 +112,10 @@ type Started struct {
 	Console, ConsoleLink string
 	// Websites is the URL pattern of bucket websites, or "" if none are served.
 	Websites string
-	// CreatedKeys are the keys whose secrets Setup has generated.
+	// CreatedKeys are the keys whose secrets Setup has generated. With Config.IsJournal, they lack their secrets.
 	CreatedKeys []apply.Secret
+	// LacksKey means that a new store has no access key.
+	LacksKey bool
 }
 
 // Run runs the server until ctx is done.
@@ -323,10 +327,17 @@ func (s *runningServer) announce(ctx context.Context) error {
 	}
 	hasKey := s.cfg.Setup.HasKey() || s.cfg.Provisioner != nil
 	wishes := machine.Wishes{Key: !hasKey, RecoveryKey: s.cfg.Interactive, Invitation: len(s.cfg.Machine.Peers) == 0}
+	if s.cfg.IsJournal {
+		wishes = machine.Wishes{}
+		for i := range s.createdKeys {
+			s.createdKeys[i].Secret = ""
+		}
+	}
 	err := s.machine.Welcome(ctx, wishes, func(w machine.Welcome) error {
 		started := Started{
 			Welcome: w, Machine: s.machine.Name(), Endpoint: s.gateway.URL(), UsesClusterCA: s.gateway.usesClusterCA(),
 			ConsoleLink: s.consoleLink, CreatedKeys: s.createdKeys, Websites: s.gateway.WebsiteURL(),
+			LacksKey: w.First && !hasKey && w.AccessKey == "",
 		}
 		if s.console != nil {
 			started.Console = s.console.URL()

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
+	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/metaserver"
 )
 
@@ -18,12 +20,34 @@ type invitation struct {
 }
 
 // lineStyle has the words that differ between servers that are started by hand and services.
-type lineStyle struct{ command, metaFolder, blockFolder, rootKeyFile string }
+type lineStyle struct {
+	isService                            bool
+	metaFolder, blockFolder, rootKeyFile string
+}
 
 var (
-	byHand     = lineStyle{command: "ashlar", metaFolder: " --dir DIR", blockFolder: "DIR", rootKeyFile: "FILE"}
-	asServices = lineStyle{command: "ashlar service", blockFolder: disksFolder + "DISK/blocks", rootKeyFile: settingsFolder + "root.key"}
+	byHand     = lineStyle{metaFolder: " --dir DIR", blockFolder: "DIR", rootKeyFile: "FILE"}
+	asServices = lineStyle{isService: true, blockFolder: disksFolder + "DISK/blocks", rootKeyFile: settingsFolder + "root.key"}
 )
+
+// line returns the command that adds a server. All users of a machine can see the arguments of its processes, so a
+// server gets its token in a variable. `ashlar service` passes it on in the same way, and ends.
+func (s lineStyle) line(role, flags, token string) string {
+	if s.isService {
+		return fmt.Sprintf("ashlar service %s%s --token %s", role, flags, token)
+	}
+	return fmt.Sprintf("%s=%s ashlar %s%s", config.EnvName(role+".token"), token, role, flags)
+}
+
+// describeForJournal says how to make the tokens, because they would stay in the journal.
+func (i invitation) describeForJournal(dir string) string {
+	login := advice.Join("ashlar", "login", i.Admin, "--dir", dir)
+	if i.IsEncrypted {
+		login += " --root-key-file FILE"
+	}
+	return "\nThe cluster runs. Its join tokens would stay in the journal, so only `ashlar service` prints them. Otherwise, on this machine:\n\n  " +
+		login + "\n  ashlar cluster recovery-key\n  ashlar token create --role ROLE\n\n"
+}
 
 // describe says what to type next.
 func (i invitation) describe(style lineStyle) string {
@@ -36,21 +60,21 @@ func (i invitation) describe(style lineStyle) string {
 The cluster runs. These lines add servers and log you in. Their tokens are valid for %v.
 
 On two more machines, so that the cluster survives the loss of one metaserver:
-  %s metaserver%s --listen HOST%s --join %s --token %s
+  %s
 
 On each machine with disks:
-  %s blockserver --data %s --listen HOST%s --join %s --token %s
+  %s
 
 On each machine that serves S3 clients:
-  %s s3 --listen HOST --join %s --token %s
+  %s
 
 On your own machine, once:
   ashlar login %s --token %s
 
 `, metaserver.InvitationTime,
-		style.command, style.metaFolder, rootKey, i.Admin, i.Meta,
-		style.command, style.blockFolder, rootKey, i.Admin, i.Block,
-		style.command, i.Admin, i.Gateway,
+		style.line("metaserver", style.metaFolder+" --listen HOST"+rootKey+" --join "+i.Admin, i.Meta),
+		style.line("blockserver", " --data "+style.blockFolder+" --listen HOST"+rootKey+" --join "+i.Admin, i.Block),
+		style.line("s3", " --listen HOST --join "+i.Admin, i.Gateway),
 		i.Admin, i.Operator)
 	switch {
 	case i.RecoveryKey != "":

@@ -21,6 +21,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/recovery"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/systemd"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/internal/network/hostport"
@@ -151,10 +152,15 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 	// Do not print a recovery key unless the output is a terminal: other output may end up in a log that others can
 	// read.
 	m.cfg.NoRecoveryKey = !terminal.IsTerminal(a.Out)
+	isJournal := systemd.IsJournal(a.Out, a.Env) // StartService replaces a.Out
 	var invited atomic.Pointer[invitation]
 	m.cfg.Invite = func(offer metaserver.Invitation) {
 		i := invitation{Invitation: offer, IsEncrypted: m.cfg.Keys.Root != nil}
-		_, _ = fmt.Fprint(a.Out, i.describe(byHand))
+		lines := i.describe(byHand)
+		if isJournal {
+			lines = i.describeForJournal(m.cfg.Dir)
+		}
+		_, _ = fmt.Fprint(a.Out, lines)
 		if i.IsEncrypted && i.LacksRecoveryKey {
 			m.cfg.Logger.Warn("no recovery key opens the folders, so their data is lost with the root key; log in and run `ashlar cluster recovery-key` now")
 		}

@@ -23,6 +23,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/systemd"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/internal/health/advice"
@@ -53,7 +54,7 @@ func ServerCommands(a *app.App) (plain, minio *cobra.Command) {
 			"  ashlar server /srv/disk{1...4} --code auto\n" +
 			"  ashlar server /srv/disk{1...4} --metadata-dir /srv/ssd1,/srv/ssd2\n" +
 			"  ashlar server /srv/disk1 /srv/disk2 --root-key-file /etc/ashlar/root.key\n" +
-			"  ashlar server /srv/disk1 --listen host2 --join host1 --token ashlar-join.…\n" +
+			"  ASHLAR_SERVER_TOKEN=ashlar-join.… ashlar server /srv/disk1 --listen host2 --join host1\n" +
 			"  ashlar server /srv/disk1 --listen host2 --peers host1,host2,host3 --cluster-secret-file secret",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, a, args) },
@@ -201,7 +202,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	cfg := server.Config{
 		Machine: f.cfg, RootKey: dropDestroyedKey(f.rootKey.WithCredential(a.Env), logger), Gateway: f.gateway.config(logger),
 		S3Listen: f.s3Listen, Console: f.console, StopWait: f.stopWait, Setup: setup, Logins: a, Notifier: notifier,
-		Interactive: terminal.IsTerminal(out), Ready: service.Ready,
+		Interactive: terminal.IsTerminal(out), IsJournal: systemd.IsJournal(out, a.Env), Ready: service.Ready,
 		Announce: func(s server.Started) error {
 			if f.minio != nil {
 				announceAsMinIO(cmd, a, logger, s)

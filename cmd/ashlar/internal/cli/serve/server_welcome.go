@@ -10,7 +10,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -69,7 +68,15 @@ func printWelcome(a *app.App, out io.Writer, w server.Started, region string) er
 			"  export AWS_ENDPOINT_URL=%s AWS_REGION=%s\n  export AWS_ACCESS_KEY_ID=%s\n  export AWS_SECRET_ACCESS_KEY=%s\n  aws s3 mb s3://docs\n\n",
 			w.Endpoint, region, w.AccessKey, w.SecretKey)
 	}
+	if w.LacksKey {
+		b.WriteString("No access key was made, because its secret would stay in the journal. This makes one:\n\n  ashlar key create --name admin --allow 'all:*'\n\n")
+	}
 	for _, key := range w.CreatedKeys {
+		if key.Secret == "" {
+			fmt.Fprintf(b, "The secret of the key %s of --setup would stay in the journal. This makes a new one:\n\n  ashlar key rotate %s\n\n",
+				protocol.Quote(key.Name), key.ID)
+			continue
+		}
 		fmt.Fprintf(b, "The key %s of --setup. Its secret is shown only now.\n\n  AWS_ACCESS_KEY_ID=%s\n  AWS_SECRET_ACCESS_KEY=%s\n\n",
 			protocol.Quote(key.Name), key.ID, key.Secret)
 	}
@@ -88,11 +95,13 @@ func printWelcome(a *app.App, out io.Writer, w server.Started, region string) er
 		b.WriteString("Backups need a recovery key. None was made, because it would stay in this log: run `ashlar cluster recovery-key`.\n\n")
 	}
 	if w.Token != "" {
-		fmt.Fprintf(b, "This adds a machine. The token is for %d machines and %.0f hours; `ashlar token create --machine` makes another.\n\n  %s\n\n",
-			machine.InvitedMachines, metaserver.InvitationTime.Hours(), server.JoinLine(w.Join, w.Token, w.JoinNeedsRootKey))
+		fmt.Fprintf(b, "This adds a machine. The token is for one machine and %.0f hours; `ashlar token create --machine` makes another.\n\n  %s\n\n",
+			metaserver.InvitationTime.Hours(), server.JoinLine(w.Join, w.Token, w.JoinNeedsRootKey))
 		if w.JoinNeedsRootKey {
 			b.WriteString(cmdutil.JoinRootKeyHelp + "\n\n")
 		}
+	} else if w.IsNewlyReachable {
+		b.WriteString("`ashlar token create --machine` prints the command that adds a machine.\n\n")
 	}
 	if a.HasOtherLogin(w.Endpoints) {
 		fmt.Fprintf(b, "`ashlar` commands use your login to another cluster. For this one, add --endpoints %s\n\n", w.Endpoints[0])

@@ -66,6 +66,12 @@ func ServiceCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			// The line that adds a machine has its token in this variable.
+			if token, _ := a.Env(line.variable("token")); token != "" && line.once["token"] == "" {
+				if err := line.addFlag(role.Flag("token"), token, false); err != nil {
+					return err
+				}
+			}
 			if err := a.CheckOutput(); err != nil {
 				return err
 			}

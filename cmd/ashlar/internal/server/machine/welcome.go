@@ -19,9 +19,6 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
-// InvitedMachines is how many machines can use the join token printed at first startup: enough for a cluster of three.
-const InvitedMachines = 2
-
 // Wishes selects the secrets that the welcome message at startup may include.
 type Wishes struct{ Key, RecoveryKey, Invitation bool }
 
@@ -42,6 +39,8 @@ type Welcome struct {
 	// Join and Token are the address and join token for adding another machine. They are set when this machine first
 	// becomes reachable by others.
 	Join, Token string
+	// IsNewlyReachable is set at that start, also if no token was made.
+	IsNewlyReachable bool
 	// JoinNeedsRootKey is Machine.IsClusterEncrypted, if Token is set.
 	JoinNeedsRootKey bool
 }
@@ -51,7 +50,7 @@ type Welcome struct {
 func (m *Machine) Welcome(ctx context.Context, wishes Wishes, show func(Welcome) error) error {
 	defer m.steady.Store(true)
 	r := m.disks.Record()
-	w := Welcome{Cluster: r.Cluster, Endpoints: m.addresses().Client, First: r.OwesKey}
+	w := Welcome{Cluster: r.Cluster, Endpoints: m.addresses().Client, First: r.OwesKey, IsNewlyReachable: r.OwesInvitation && len(m.cfg.Peers) == 0}
 	for _, d := range m.disks.All() {
 		switch {
 		case d.IsReplaced():
@@ -72,7 +71,7 @@ func (m *Machine) Welcome(ctx context.Context, wishes Wishes, show func(Welcome)
 			w.RecoveryKey, err = m.createRecoveryKey(ctx)
 		}
 		if err == nil && r.OwesInvitation && wishes.Invitation {
-			w.Join, w.Token, err = m.Invite(ctx, access.Key{}, InvitedMachines, metaserver.InvitationTime)
+			w.Join, w.Token, err = m.Invite(ctx, access.Key{}, metaserver.InvitationTime)
 			w.JoinNeedsRootKey = m.IsClusterEncrypted(ctx)
 		}
 		return err
@@ -107,11 +106,11 @@ func (m *Machine) createRecoveryKey(ctx context.Context) (string, error) {
 	return key.Text(), nil
 }
 
-// Invite returns the values of Config.Join and Config.Token with which the given number of machines can join. Unless
-// key is zero, the token also expires when that access key does. Call it after AwaitClient.
-func (m *Machine) Invite(ctx context.Context, key access.Key, machines uint32, valid time.Duration) (address, token string, err error) {
+// Invite returns the values of Config.Join and Config.Token with which one machine can join: a spare use would make an
+// operator. Unless key is zero, the token also expires when that access key does. Call it after AwaitClient.
+func (m *Machine) Invite(ctx context.Context, key access.Key, valid time.Duration) (address, token string, err error) {
 	login, _ := m.disks.FindLogin()
-	token, address, err = m.createTokenFor(ctx, login, key, trust.Admin, machines, valid)
+	token, address, err = m.createTokenFor(ctx, login, key, trust.Admin, 1, valid)
 	return ports.Shorten(address), token, err
 }
 
