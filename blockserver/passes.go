@@ -188,6 +188,12 @@ func (s *Server) keepKeys() {
 		if s.member.Load() == nil {
 			continue // registering reports what is wrong
 		}
+		if protocol.KindOf(err) == protocol.Removed {
+			if s.cfg.Machine == "" { // `ashlar server` lets go of the disk by itself
+				s.reportFailure(err)
+			}
+			continue
+		}
 		s.doubtCertificate(err)
 		if err != nil && !silent && s.life.Err() == nil {
 			s.cfg.Logger.Warn("no metaserver responds to the request for the keys that verify clients' block passes; the node keeps its current keys", "error", err)

@@ -354,7 +354,7 @@ func (s *Server) registerAtAny(ctx context.Context, client *rpc.Client, q *pb.Re
 // preferRefusal returns the last of two errors, unless the first one refuses this node's certificate: one metaserver that
 // does not respond must not hide that.
 func preferRefusal(first, last error) error {
-	if protocol.KindOf(first) == protocol.Unauthorized {
+	if kind := protocol.KindOf(first); kind == protocol.Unauthorized || kind == protocol.Removed {
 		return first
 	}
 	return last

@@ -22,6 +22,9 @@ const startTimeout = 5 * time.Second
 // members if they have a quorum without it; Config.Beside and Config.OnReady are then called again.
 func Run(ctx context.Context, cfg Config) error {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	if err := cfg.eraseIfRemoved(); err != nil {
+		return err
+	}
 	if err := cfg.refuseJoinWithoutDisk(); err != nil {
 		return err
 	}
@@ -55,6 +58,9 @@ func runOnce(ctx context.Context, cfg Config) error {
 	case <-ctx.Done():
 	case <-s.failed:
 		cause = s.fatal
+	}
+	if errors.Is(cause, ErrRemoved) {
+		return s.closeRemoved(ctx)
 	}
 	if err := s.closeInTime(ctx); cause == nil {
 		return err

@@ -6,7 +6,9 @@ import (
 	"path/filepath"
 
 	"github.com/ashlar/ashlar/internal/disk/durablefile"
+	"github.com/ashlar/ashlar/metaserver/internal/credentials"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/trust/join"
 )
 
 // ErrRemoved is wrapped in the error that stops a server which is no longer a member: the leader has retired it, an
@@ -29,7 +31,7 @@ const discardedSuffix = ".discarded"
 func Discard(dir string) error {
 	dir = filepath.Clean(dir)
 	aside := dir + discardedSuffix
-	err := os.RemoveAll(aside)
+	err := eraseFolder(aside)
 	if err == nil {
 		err = os.Rename(dir, aside)
 	}
@@ -37,12 +39,35 @@ func Discard(dir string) error {
 		err = durablefile.SyncDir(filepath.Dir(dir))
 	}
 	if err == nil {
-		err = os.RemoveAll(aside)
+		err = eraseFolder(aside)
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return protocol.Errorf(protocol.Disk, "delete the folder of a removed metaserver: %w", err)
 	}
 	return nil
+}
+
+func eraseFolder(dir string) error {
+	if err := eraseKeys(dir); err != nil {
+		return err
+	}
+	return os.RemoveAll(dir)
+}
+
+func eraseKeys(dir string) (failed error) {
+	for _, name := range []string{
+		credentials.AuthorityFile, credentials.AuthorityCopy, credentials.SuccessorFile, credentials.SecretsFile, join.FileName,
+	} {
+		failed = errors.Join(failed, durablefile.Erase(filepath.Join(dir, name)))
+	}
+	return failed
+}
+
+// MayDiscard reports whether a cluster at the log version current has all changes of a removed metaserver, whose
+// metadata is at the version held. After a forced quorum or a restore, or if the leader runs on an old copy of its disk,
+// the removed one may have the newest metadata.
+func MayDiscard(held, current protocol.Version) bool {
+	return held.Generation == 0 || held.Generation == current.Generation && !current.Less(held)
 }
 
 // SetAside is for a folder that Discard must not delete, because it may have entries that the
@@ -58,4 +83,13 @@ func SetAside(dir, server string) (string, error) {
 		return "", protocol.Errorf(protocol.Disk, "rename the folder of a removed metaserver: %w", err)
 	}
 	return aside, nil
+}
+
+// refuseRemovedNode sends a removed blockserver to the leader, which tells the operator that it is back.
+func (s *Server) refuseRemovedNode(host string, refusal error) error {
+	if !s.IsLeader() {
+		return protocol.Errorf(protocol.NotLeader, "only the leader registers blockservers")
+	}
+	s.api.NoteJoin("blockserver", host, refusal)
+	return refusal
 }

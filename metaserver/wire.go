@@ -65,6 +65,7 @@ func (s *Server) wire() {
 		FindKey: func(ctx context.Context, shown rpc.KeyShown) (any, trust.Roles, error) {
 			return s.api.FindKey(ctx, shown)
 		},
+		RefuseRemoved: s.refuseRemovedNode,
 	})
 	ports := admin.Config{
 		Replica: s.replica, Group: s.group, Self: s.ID(), Cluster: s.Cluster, Ready: s.whyNotReady,

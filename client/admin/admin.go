@@ -81,7 +81,12 @@ func (a *Client) Maintain(ctx context.Context, node uint32, end, acceptRisk bool
 // fails if the node still responds and has blocks, or responds and is needed because too few
 // nodes would remain. The error says what to do first.
 func (a *Client) Remove(ctx context.Context, node uint32, acceptLoss bool) error {
-	_, err := call[pb.NodeRemoveAnswer](ctx, a, protocol.PathNodeRemove, &pb.NodeRemoveRequest{Node: node, AcceptLoss: acceptLoss})
+	return a.RemoveWith(ctx, &pb.NodeRemoveRequest{Node: node, AcceptLoss: acceptLoss})
+}
+
+// RemoveWith is Remove with all fields of the request.
+func (a *Client) RemoveWith(ctx context.Context, q *pb.NodeRemoveRequest) error {
+	_, err := call[pb.NodeRemoveAnswer](ctx, a, protocol.PathNodeRemove, q)
 	return err
 }
 

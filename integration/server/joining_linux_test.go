@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/health/advice"
 )
 
@@ -137,7 +138,9 @@ func TestAMistypedFolderDoesNotReplaceABlockserver(t *testing.T) {
 
 	t.Log("it is removed while it runs")
 	c.operator.AwaitSuccess("node", "remove", "3", "--accept-loss")
-	expect(t, awaitCause(m.Machine, "server-stopped", advice.ActionStopServer).What, "no longer in the cluster")
+	wait.Until(t, "it ends", func() bool { return !m.IsRunning() })
+	doctor, _ := m.Try("doctor")
+	expect(t, doctor, "the cluster has removed it")
 }
 
 func TestAMistypedFolderIsRefusedWithoutTokens(t *testing.T) {

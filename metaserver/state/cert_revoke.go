@@ -28,11 +28,9 @@ func validateRevokeCertificate(q *pb.CertificateRevokeRequest) error {
 
 // revokeCertificate permanently revokes a certificate, and the join tokens that its holder has made. It is idempotent.
 func (a *applier) revokeCertificate(q *pb.CertificateRevokeRequest) *record.Result {
-	key := keyRevoked(q.Id)
-	if _, known, _ := a.Get(key); known { // a.err records any error
+	if _, known, _ := a.Get(keyRevoked(q.Id)); known { // a.err records any error
 		return a.success()
 	}
-	var number []byte
 	if a.level() >= 3 {
 		if a.cluster.Revoked >= protocol.MaxRevoked {
 			// These rows are checked here and omitted from the command's row estimate, because changing the estimate
@@ -47,18 +45,26 @@ func (a *applier) revokeCertificate(q *pb.CertificateRevokeRequest) *record.Resu
 				"there are %d revoked certificates, which is the limit. Run `ashlar certificate replace-authority`, which frees their places when it has ended, and then revoke this one again. If you have your own CA, replace its files, which invalidates this certificate too",
 				a.cluster.Revoked)
 		}
-		number = binary.BigEndian.AppendUint32(nil, CountRevocations(a.cluster))
 	} else if a.cluster.Revoked >= protocol.MaxRevoked {
 		return a.refuse(protocol.LimitExceeded,
 			"there are %d revoked certificates, which is the limit. To invalidate one more, invalidate those of all people and programs with `ashlar certificate replace-authority --log-in-again`; if it is that of a blockserver, remove this blockserver before. If you have your own CA, replace its files",
 			a.cluster.Revoked)
 	}
-	a.cluster.Revoked++
-	a.put(key, number)
+	a.addRevocation(q.Id)
 	a.removeJoinTokens(func(t *record.JoinToken) bool { return bytes.Equal(t.MadeBy, q.Id) })
 	a.takeVersion()
 	a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_CERTIFICATE_REVOKED, Key: protocol.ID(q.Id).String()})
 	return a.success()
+}
+
+// addRevocation stores the row of an id that is not revoked yet.
+func (a *applier) addRevocation(id []byte) {
+	var number []byte
+	if a.level() >= 3 {
+		number = binary.BigEndian.AppendUint32(nil, CountRevocations(a.cluster))
+	}
+	a.cluster.Revoked++
+	a.put(keyRevoked(id), number)
 }
 
 // forgetNeedless deletes a batch of obsolete revocations: those of certificates whose CA is no longer trusted.

@@ -32,6 +32,9 @@ func (a *applier) removeNode(q *record.RemoveNode) *record.Result {
 	if err := a.guardLockedRemoval(q); err != nil {
 		return a.refuseWith(err)
 	}
+	if err := a.revokeWithNode(q); err != nil {
+		return a.refuseWith(err)
+	}
 	site := site{state: n.State}
 	n.InventoryDue, n.OnlyLostDisks, n.CleanCursor, n.Cleaned = nil, false, nil, false
 	a.storeNodeState(q.Node, pb.NodeState_NODE_STATE_REMOVED, false)

@@ -1788,9 +1788,12 @@ func (x *NodeSetAnswer) GetVersion() *Version {
 }
 
 type NodeRemoveRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          uint32                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
-	AcceptLoss    bool                   `protobuf:"varint,2,opt,name=accept_loss,json=acceptLoss,proto3" json:"accept_loss,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Node       uint32                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
+	AcceptLoss bool                   `protobuf:"varint,2,opt,name=accept_loss,json=acceptLoss,proto3" json:"accept_loss,omitempty"`
+	// Whether the logins that name the node are revoked with it. If this is absent, the logins of a machine are revoked
+	// with its last node.
+	EndsLogins    *bool `protobuf:"varint,1340,opt,name=ends_logins,json=endsLogins,proto3,oneof" json:"ends_logins,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1835,6 +1838,13 @@ func (x *NodeRemoveRequest) GetNode() uint32 {
 func (x *NodeRemoveRequest) GetAcceptLoss() bool {
 	if x != nil {
 		return x.AcceptLoss
+	}
+	return false
+}
+
+func (x *NodeRemoveRequest) GetEndsLogins() bool {
+	if x != nil && x.EndsLogins != nil {
+		return *x.EndsLogins
 	}
 	return false
 }
@@ -2042,11 +2052,15 @@ const file_wire_node_proto_rawDesc = "" +
 	"\vaccept_risk\x18\x03 \x01(\bR\n" +
 	"acceptRisk\"=\n" +
 	"\rNodeSetAnswer\x12,\n" +
-	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"H\n" +
+	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\x7f\n" +
 	"\x11NodeRemoveRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12\x1f\n" +
 	"\vaccept_loss\x18\x02 \x01(\bR\n" +
-	"acceptLoss\"@\n" +
+	"acceptLoss\x12%\n" +
+	"\vends_logins\x18\xbc\n" +
+	" \x01(\bH\x00R\n" +
+	"endsLogins\x88\x01\x01B\x0e\n" +
+	"\f_ends_logins\"@\n" +
 	"\x10NodeRemoveAnswer\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion*l\n" +
 	"\x0fEncryptionState\x12\x1a\n" +
@@ -2140,6 +2154,7 @@ func file_wire_node_proto_init() {
 	file_wire_proto_init()
 	file_wire_link_proto_init()
 	file_wire_node_proto_msgTypes[0].OneofWrappers = []any{}
+	file_wire_node_proto_msgTypes[17].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

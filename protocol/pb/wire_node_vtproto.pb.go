@@ -1522,6 +1522,18 @@ func (m *NodeRemoveRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.EndsLogins != nil {
+		i--
+		if *m.EndsLogins {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x53
+		i--
+		dAtA[i] = 0xe0
+	}
 	if m.AcceptLoss {
 		i--
 		if m.AcceptLoss {
@@ -2178,6 +2190,9 @@ func (m *NodeRemoveRequest) SizeVT() (n int) {
 	}
 	if m.AcceptLoss {
 		n += 2
+	}
+	if m.EndsLogins != nil {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -6127,6 +6142,27 @@ func (m *NodeRemoveRequest) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.AcceptLoss = bool(v != 0)
+		case 1340:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field EndsLogins", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			b := bool(v != 0)
+			m.EndsLogins = &b
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

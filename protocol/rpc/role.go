@@ -50,10 +50,24 @@ func (x *exchange) checkRole(r *route) error {
 	if !shown {
 		err = secured.Check(r.roles)
 	}
+	wantsToReturn := protocol.KindOf(err) == protocol.Removed && string(x.http.Path()) == protocol.PathNodeRegister
+	if wantsToReturn && x.server.cfg.RefuseRemoved != nil {
+		return x.server.cfg.RefuseRemoved(firstHost(secured.ConnectionState().PeerCertificates[0]), err)
+	}
 	if chain, outdated := secured.Outdated(); outdated && err == nil {
 		x.http.Response.Header.Set(protocol.HeaderAuthorities, hex.EncodeToString(chain[:]))
 	}
 	return err
+}
+
+func firstHost(cert *x509.Certificate) string {
+	switch {
+	case len(cert.DNSNames) > 0:
+		return cert.DNSNames[0]
+	case len(cert.IPAddresses) > 0:
+		return cert.IPAddresses[0].String()
+	}
+	return "an unknown host"
 }
 
 // Certificate returns the certificate that ctx's request came with; nil without TLS.

@@ -73,7 +73,7 @@ func (c *Conn) checkCertificate() error {
 	if c.stranger != nil {
 		return c.stranger
 	}
-	return c.source.checkRevoked(c.id, c.peer.Role)
+	return c.source.checkRevoked(c.id, c.peer)
 }
 
 // CheckServer returns Unauthorized unless the other side of conn, whose role was checked, may
@@ -115,7 +115,7 @@ func (s *Source) judge(shown []*x509.Certificate) (Name, error) {
 // connection.
 func (c *Conn) IsOld() bool {
 	now := c.source.now()
-	return now.Sub(c.born) >= MaxAge || !c.ends.IsZero() && now.After(c.ends) || c.stranger != nil || c.source.HasRevoked(c.id)
+	return now.Sub(c.born) >= MaxAge || !c.ends.IsZero() && now.After(c.ends) || c.stranger != nil || c.source.checkRevoked(c.id, c.peer) != nil
 }
 
 // errNoHandshake is returned by Write, which would otherwise wait for the client's handshake.
@@ -175,7 +175,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 		return 0, errNoHandshake
 	}
 	if c.dialer != nil {
-		if err := c.dialer.checkRevoked(c.id, c.peer.Role); err != nil {
+		if err := c.dialer.checkRevoked(c.id, c.peer); err != nil {
 			return 0, err
 		}
 	}

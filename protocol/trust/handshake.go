@@ -47,7 +47,7 @@ func (s *Source) Dial(ctx context.Context, addr string, roles Roles, connect fun
 			if peer, err = id.admit(state.PeerCertificates[0]); err != nil {
 				return err
 			}
-			if err := s.checkRevoked(IDOf(state.PeerCertificates[0]), peer.Role); err != nil {
+			if err := s.checkRevoked(IDOf(state.PeerCertificates[0]), peer); err != nil {
 				return err
 			}
 			return peer.check(roles)

@@ -48,7 +48,7 @@ func (m *Meeting) Check(client *Source, roles Roles) error {
 		}
 		m.last.Store(last)
 	}
-	return cmp.Or(m.Server.checkRevoked(last.clientID, theirs.name.Role), client.checkRevoked(last.serverID, ours.name.Role))
+	return cmp.Or(m.Server.checkRevoked(last.clientID, theirs.name), client.checkRevoked(last.serverID, ours.name))
 }
 
 func (m *Meeting) verifyBoth(server, client *identity) (*met, error) {

@@ -58,16 +58,32 @@ func (s *Source) HasRevoked(id protocol.ID) bool {
 }
 
 // checkRevoked returns an error that says how the holder gets another certificate, which depends on the role.
-func (s *Source) checkRevoked(id protocol.ID, role Roles) error {
-	if !s.HasRevoked(id) {
-		return nil
+func (s *Source) checkRevoked(id protocol.ID, name Name) error {
+	if err := s.checkRemoved(name); err != nil || !s.HasRevoked(id) {
+		return err
 	}
 	next := "`ashlar login` gets a new one"
-	switch role {
+	switch name.Role {
 	case Block:
 		next = "to use this blockserver again, start it with --join and a new --token of the role block, which `ashlar token create --role block` makes; it keeps its blocks"
 	case Meta:
 		next = "this metaserver makes itself a new one if its cluster has a CA of its own"
 	}
 	return protocol.RefusedRevoked.Errorf("the certificate %s was revoked; %s. With a CA that you manage, issue one for a new key", id, next)
+}
+
+// checkRemoved refuses a certificate that names a removed blockserver. That server gets Removed, which ends its retries.
+func (s *Source) checkRemoved(name Name) error {
+	if name.ID == "" || name.Role&(Block|Admin) == 0 || s.CountRevoked() == 0 {
+		return nil
+	}
+	identity, err := protocol.ParseID(name.ID)
+	switch {
+	case err != nil: // the name of a person
+	case name.Role == Block && s.HasRevoked(protocol.NodeCertificates(identity)):
+		return protocol.Errorf(protocol.Removed, "the node of this blockserver was removed; its machine may join as a new node, with a new identity")
+	case name.Role == Admin && s.HasRevoked(protocol.NodeLogins(identity)):
+		return protocol.RefusedRevoked.Errorf("this login was revoked, because its machine was removed from the cluster; `ashlar login` gets a new one")
+	}
+	return nil
 }

@@ -36,7 +36,9 @@ type RemoveNode struct {
 	IfIncarnation uint64 `protobuf:"varint,4,opt,name=if_incarnation,json=ifIncarnation,proto3" json:"if_incarnation,omitempty"`
 	// From feature level 5 on, ascending: the leader has read all block records, and found a quorum on these nodes
 	// for each block of the node. While they are members and not suspect, other nodes may be suspect.
-	ReliesOn      []uint32 `protobuf:"varint,615,rep,packed,name=relies_on,json=reliesOn,proto3" json:"relies_on,omitempty"`
+	ReliesOn []uint32 `protobuf:"varint,615,rep,packed,name=relies_on,json=reliesOn,proto3" json:"relies_on,omitempty"`
+	// From feature level 10 on: as in NodeRemoveRequest.
+	EndsLogins    *bool `protobuf:"varint,1340,opt,name=ends_logins,json=endsLogins,proto3,oneof" json:"ends_logins,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -104,6 +106,13 @@ func (x *RemoveNode) GetReliesOn() []uint32 {
 		return x.ReliesOn
 	}
 	return nil
+}
+
+func (x *RemoveNode) GetEndsLogins() bool {
+	if x != nil && x.EndsLogins != nil {
+		return *x.EndsLogins
+	}
+	return false
 }
 
 // CleanNode takes a removed node's mentions out of records, in hash order.
@@ -597,7 +606,7 @@ var File_record_node_proto protoreflect.FileDescriptor
 const file_record_node_proto_rawDesc = "" +
 	"\n" +
 	"\x11record_node.proto\x12\x10ashlar.record.v1\x1a\n" +
-	"wire.proto\x1a\x0fwire_node.proto\"\xa0\x01\n" +
+	"wire.proto\x1a\x0fwire_node.proto\"\xd7\x01\n" +
 	"\n" +
 	"RemoveNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12\x1f\n" +
@@ -605,7 +614,11 @@ const file_record_node_proto_rawDesc = "" +
 	"acceptLoss\x12\x18\n" +
 	"\aanswers\x18\x03 \x01(\bR\aanswers\x12%\n" +
 	"\x0eif_incarnation\x18\x04 \x01(\x04R\rifIncarnation\x12\x1c\n" +
-	"\trelies_on\x18\xe7\x04 \x03(\rR\breliesOn\"M\n" +
+	"\trelies_on\x18\xe7\x04 \x03(\rR\breliesOn\x12%\n" +
+	"\vends_logins\x18\xbc\n" +
+	" \x01(\bH\x00R\n" +
+	"endsLogins\x88\x01\x01B\x0e\n" +
+	"\f_ends_logins\"M\n" +
 	"\tCleanNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\fR\x06cursor\x12\x14\n" +
@@ -700,6 +713,7 @@ func file_record_node_proto_init() {
 	if File_record_node_proto != nil {
 		return
 	}
+	file_record_node_proto_msgTypes[0].OneofWrappers = []any{}
 	file_record_node_proto_msgTypes[3].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -50,6 +50,18 @@ func (m *RemoveNode) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.EndsLogins != nil {
+		i--
+		if *m.EndsLogins {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x53
+		i--
+		dAtA[i] = 0xe0
+	}
 	if len(m.ReliesOn) > 0 {
 		var pksize2 int
 		for _, num := range m.ReliesOn {
@@ -580,6 +592,9 @@ func (m *RemoveNode) SizeVT() (n int) {
 		}
 		n += 2 + protohelpers.SizeOfVarint(uint64(l)) + l
 	}
+	if m.EndsLogins != nil {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -952,6 +967,27 @@ func (m *RemoveNode) UnmarshalVT(dAtA []byte) error {
 			} else {
 				return fmt.Errorf("proto: wrong wireType = %d for field ReliesOn", wireType)
 			}
+		case 1340:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field EndsLogins", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			b := bool(v != 0)
+			m.EndsLogins = &b
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -90,7 +90,9 @@ type Loss struct {
 	What    string
 	Nodes   []uint32
 	Members []string
-	notes   []string
+	// KeepsLogins is set for disks, whose machine may go on with new ones although it has lost its last node.
+	KeepsLogins bool
+	notes       []string
 }
 
 func (l *Loss) addNode(n *pb.BlockNode) error {
@@ -165,7 +167,7 @@ func Machines(ctx context.Context, c *client.Client, names []string, acceptLoss 
 // Node removes a node that does not respond. If it is a disk of `ashlar server`, that server does the rest.
 func Node(ctx context.Context, c *client.Client, node uint32, acceptLoss bool) (Result, error) {
 	return removeChecked(ctx, c, acceptLoss, func(status *pb.ClusterStatus) (Loss, error) {
-		l := Loss{What: fmt.Sprint("node ", node)}
+		l := Loss{What: fmt.Sprint("node ", node), KeepsLogins: true}
 		for _, n := range status.GetNodes() {
 			if n.GetNode() == node {
 				err := l.addNode(n)
@@ -211,7 +213,7 @@ func removeChecked(ctx context.Context, c *client.Client, acceptLoss bool, find 
 	}
 	return result, l.Remove(ctx, c, func(ctx context.Context, node uint32, refused error) error {
 		// Object lock allows an ordinary removal, which also waits until the previous node is cleared from the records.
-		if admin.New(c).Remove(ctx, node, false) == nil {
+		if admin.New(c).RemoveWith(ctx, l.newRemoval(node, false)) == nil {
 			return nil
 		}
 		return refused
@@ -227,7 +229,7 @@ func (l Loss) Remove(ctx context.Context, c *client.Client, ifLocked func(ctx co
 		failed = errors.Join(failed, err)
 	}
 	for _, node := range l.Nodes {
-		err := operator.Remove(ctx, node, true)
+		err := operator.RemoveWith(ctx, l.newRemoval(node, true))
 		if protocol.KindOf(err) == protocol.Locked {
 			err = ifLocked(ctx, node, err)
 		}
@@ -235,3 +237,15 @@ func (l Loss) Remove(ctx context.Context, c *client.Client, ifLocked func(ctx co
 	}
 	return failed
 }
+
+func (l Loss) newRemoval(node uint32, acceptLoss bool) *pb.NodeRemoveRequest {
+	q := &pb.NodeRemoveRequest{Node: node, AcceptLoss: acceptLoss}
+	if l.KeepsLogins {
+		q.EndsLogins = new(false)
+	}
+	return q
+}
+
+// UnerasedAdvice is for disks that have left the cluster, and that no server could erase.
+const UnerasedAdvice = "An old disk keeps its data, and if it had a metaserver, the key of the CA. Erase or destroy it. " +
+	"If somebody else may have it unencrypted, run `ashlar certificate replace-authority --log-in-again`."

@@ -11,4 +11,6 @@ type Swap struct {
 	Plan   *pb.LayoutPlanAnswer `json:"plan"`
 	Reason string               `json:"reason"`
 	Node   uint32               `json:"node,omitempty"`
+	// EndsLogins is that of pb.NodeRemoveRequest.
+	EndsLogins *bool `json:"ends_logins,omitempty"`
 }

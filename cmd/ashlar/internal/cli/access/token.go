@@ -116,7 +116,7 @@ func tokenRevokeCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "revoke ID", Short: "Revoke a join token", Args: cobra.ExactArgs(1),
 		Long: "revoke invalidates a join token. Certificates that were issued for it stay valid. `ashlar node remove`\n" +
-			"stops the renewal of a blockserver's certificate.",
+			"revokes those of a blockserver.",
 		Example: "  ashlar token revoke 0123456789abcdef",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return cmdutil.WithLeader(cmd.Context(), a, func(ctx context.Context, c *admin.Client, addr string) error {

@@ -204,5 +204,8 @@ func printGivenUp(a *app.App, result giveup.Result) error {
 	for _, note := range result.Notes {
 		a.Screen.Printf("%s\n", note)
 	}
+	if len(result.Nodes) > 0 {
+		a.Screen.Notef("%s", giveup.UnerasedAdvice)
+	}
 	return nil
 }

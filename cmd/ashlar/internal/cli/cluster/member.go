@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -108,8 +109,8 @@ func memberRemoveCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "remove MEMBER", Short: "Remove a metaserver that will not return", Args: cobra.ExactArgs(1),
 		Long: "remove takes a metaserver out of the group permanently. MEMBER is its id, the beginning of its id, its\n" +
-			"machine or address. If the metaserver is still running, it stops, and its folder cannot be used\n" +
-			"again. If it is the leader, another one becomes the leader first.\n\n" +
+			"machine or address. If the metaserver is still running, it erases its keys and metadata, and\n" +
+			"stops. If it is the leader, another one becomes the leader first.\n\n" +
 			"If a metaserver has only lost its folder, you need not remove it: start it again at the same\n" +
 			"address, and it takes its old place. `ashlar server` starts a metaserver wherever the cluster needs\n" +
 			"one, so after you have removed the metaserver of a lost machine, a further machine takes its place.\n\n" +
@@ -165,6 +166,9 @@ func removeMember(ctx context.Context, a *app.App, c *client.Client, name string
 		return nil
 	}
 	a.Screen.Printf("removed metaserver %s; %d of %d voters respond\n", m.ID, resp.GetAnswering(), resp.GetVoters())
+	if wasListed && !m.Answers {
+		a.Screen.Notef("%s", giveup.UnerasedAdvice)
+	}
 	switch {
 	case resp.GetVoters() >= 3:
 	case m.Machine != "":

@@ -47,10 +47,13 @@ func nodeRemoveCommand(a *app.App) *cobra.Command {
 		if err := awaitVoteOfDisk(ctx, a, n); err != nil {
 			return err
 		}
+		if !before.Answers && before.State != "removed" {
+			defer a.Screen.Notef("%s", giveup.UnerasedAdvice)
+		}
 		return printRemoved(ctx, a, c, n, before.Copies)
 	})
-	cmd.Long = "remove takes a node out of the cluster permanently. The cluster never accepts this node again. The\n" +
-		"same machine can join as a new node after you empty its data folder.\n\n" +
+	cmd.Long = "remove takes a node out of the cluster permanently, and revokes its certificates. With the last node of a\n" +
+		"machine, it also revokes the machine's login. The machine can join again after you empty its data folder.\n\n" +
 		"If the node responds, drain it first: remove is refused while it has copies, and if too few nodes\n" +
 		"would remain for the copies of a block. If it does not respond, wait until its blocks are re-replicated\n" +
 		"on other nodes: remove is refused if blocks would be left with too few copies, which it lists.\n" +

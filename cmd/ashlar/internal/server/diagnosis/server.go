@@ -156,7 +156,7 @@ func (j *judge) listAdminAddresses() (addresses []string) {
 	})
 }
 
-// IsUnlisted reports whether the leader lacks the node of this blockserver, which learns of a removal only at its next start.
+// IsUnlisted reports whether the leader lacks the node of this blockserver, which may learn of a removal only at its next start.
 func (f Facts) IsUnlisted() bool {
 	_, node := f.FindOwnServer()
 	isOwnLeader := f.IsFromLeader() && string(f.Status.GetCluster()) == string(f.Cluster[:])

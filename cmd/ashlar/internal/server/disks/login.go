@@ -14,7 +14,69 @@ import (
 )
 
 // The login is the machine's client certificate, with its key, the CA and the addresses of the metaservers. Each disk
-// has a copy, so that the machine can reach its cluster with any one of them.
+// has a copy, so that the machine can reach its cluster with any one of them. A disk that leaves takes its copy along, so
+// the machine then gets a login with a new key, and revokes the former ones.
+
+// maxFormerLogins is how many former logins the record lists before they are revoked, although no disk has left.
+const maxFormerLogins = 64
+
+// abandonLogin makes the machine replace its login, and then revoke it.
+func (r *Record) abandonLogin() { r.LoginDisk, r.OwesRevocation = "", true }
+
+// ReplaceLogin calls save, which writes a login with a new key. It is bound to the blockserver of d, unless d is nil.
+func (s *Set) ReplaceLogin(d *Disk, save func() error) error {
+	_, former := s.FindLogin()
+	before := s.Record()
+	isAdded := !former.ID.IsZero() && !slices.Contains(before.FormerLogins, former.ID)
+	// This comes first. Otherwise, after a crash, the former login would be unknown, and the record could name a
+	// blockserver that the certificate is not bound to, so that it could not be renewed once it expires.
+	err := s.Update(func(r *Record) {
+		r.LoginDisk = ""
+		if isAdded {
+			r.FormerLogins = append(r.FormerLogins, former.ID)
+		}
+		r.OwesRevocation = r.OwesRevocation || len(r.FormerLogins) > maxFormerLogins
+	})
+	if err == nil {
+		err = save()
+	}
+	if err != nil {
+		return err
+	}
+	holders, current := s.findLoginDisks()
+	isOverwritten := current.ID != former.ID && len(holders) == len(before.Disks)
+	return s.Update(func(r *Record) {
+		if isAdded && isOverwritten && !r.OwesRevocation {
+			r.FormerLogins = slices.DeleteFunc(r.FormerLogins, func(id protocol.ID) bool { return id == former.ID })
+		}
+		hasLostDisk := len(r.Disks) < len(before.Disks) // it may have the new login
+		if d != nil && !hasLostDisk {
+			r.LoginDisk = d.ID
+		}
+	})
+}
+
+// RevokeFormerLogins calls revoke for each former login, if a disk has left and the login was replaced since.
+func (s *Set) RevokeFormerLogins(revoke func(protocol.ID) error) error {
+	due := s.Record()
+	if !due.OwesRevocation || due.LoginDisk == "" {
+		return nil
+	}
+	_, current := s.FindLogin()
+	if slices.Contains(due.FormerLogins, current.ID) {
+		// A former login can look newer than its successor, if the leader's clock was set back.
+		return s.Update((*Record).abandonLogin)
+	}
+	for _, id := range due.FormerLogins {
+		if err := revoke(id); err != nil {
+			return err
+		}
+	}
+	return s.Update(func(r *Record) {
+		r.FormerLogins = slices.DeleteFunc(r.FormerLogins, func(id protocol.ID) bool { return slices.Contains(due.FormerLogins, id) })
+		r.OwesRevocation = r.LoginDisk == ""
+	})
+}
 
 // FindLogin returns the path and content of the newest copy of the machine's client certificate file. The path is "" if
 // no disk has one.

@@ -2,7 +2,13 @@ package disks
 
 import (
 	"errors"
+	"path/filepath"
 	"slices"
+
+	"github.com/ashlar/ashlar/internal/disk/durablefile"
+	"github.com/ashlar/ashlar/internal/disk/hung"
+	"github.com/ashlar/ashlar/metaserver"
+	"github.com/ashlar/ashlar/protocol/trust/join"
 )
 
 // Release records that disks are lost, and returns those of them that were in use. Their ports stay reserved until the
@@ -34,6 +40,27 @@ func (s *Set) Release(ids []string) ([]*Disk, error) {
 	return released, nil
 }
 
+// EraseSecrets erases the keys on a disk whose roles have stopped, and with withMetadata its metaserver's folder. It can
+// be repeated. The blocks and their encryption keys stay, because `ashlar heal` may need them. It returns the folders
+// that still have metadata.
+func (d *Disk) EraseSecrets(withMetadata bool) (kept []string, err error) {
+	return hung.Call(&d.Writes, formatTimeout, func() (kept []string, err error) {
+		err = d.Use(func() (failed error) {
+			for _, name := range []string{LoginFile, HTTPSFile, JoinKeyFile, filepath.Join(BlocksFolder, join.FileName)} {
+				failed = errors.Join(failed, durablefile.Erase(d.File(name)))
+			}
+			if withMetadata || !Exists(d.File(MetaFolder)) { // a crash may have interrupted Discard
+				failed = errors.Join(failed, metaserver.Discard(d.File(MetaFolder)))
+			}
+			return failed
+		})
+		if err != nil {
+			return nil, err
+		}
+		return ListMetaFolders(d.Path)
+	})
+}
+
 // ForgetHanging frees the ports and the folder of a released disk.
 func (s *Set) ForgetHanging(d *Disk) {
 	s.saving.Lock()
@@ -47,8 +74,7 @@ func (s *Set) ForgetHanging(d *Disk) {
 func (s *Set) Retire(d *Disk) error {
 	err := s.Update(func(r *Record) {
 		r.Entry(d.ID).Replaced = true
-		// This gives the login a new private key, which is never written to the retired disk.
-		r.LoginDisk = ""
+		r.abandonLogin()
 	})
 	if err != nil {
 		return err

@@ -189,10 +189,16 @@ func (c *IssuedCertificate) renew(ctx context.Context, cluster *client.Client) e
 	if err != nil {
 		return err
 	}
-	c.used.Store(&next)
+	isRenewal := c.used.Swap(&next) != nil
 	c.log.Info("has a new HTTPS certificate for S3 clients", "hosts", c.hosts, "valid_until", next.Leaf.NotAfter)
 	if c.file != "" {
-		if err := c.saving.Do(issueTimeout, func() error { return join.WriteSecret(c.file, c.folderKey.SealPEM(text)) }); err != nil {
+		err := c.saving.Do(issueTimeout, func() error {
+			if _, err := os.Stat(c.file); isRenewal && errors.Is(err, os.ErrNotExist) {
+				return nil // its disk has left the cluster, and must get no new key
+			}
+			return join.WriteSecret(c.file, c.folderKey.SealPEM(text))
+		})
+		if err != nil {
 			c.log.Warn("could not save the HTTPS certificate; the next start gets a new one", "err", err)
 		}
 	}

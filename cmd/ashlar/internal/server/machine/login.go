@@ -11,10 +11,13 @@ import (
 	"slices"
 	"sync"
 	"time"
+	"weak"
 
 	"github.com/ashlar/ashlar/client"
+	operator "github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/internal/block/inprocess"
 	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/internal/network/resolve"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
@@ -177,28 +180,40 @@ func (m *Machine) logInWith(ctx context.Context, token string, d *disks.Disk, no
 	if cluster := m.disks.Record().Cluster; f.Cluster != cluster {
 		return refuse("--token is for cluster %s, and the disks belong to cluster %s; use a token of that cluster, or empty folders", f.Cluster, cluster)
 	}
-	// Clear LoginDisk first. Otherwise, after a crash, the machine record could name a blockserver that the certificate
-	// is not bound to, and the certificate could not be renewed once it expires.
-	if err := m.disks.Update(func(r *disks.Record) { r.LoginDisk = "" }); err != nil {
-		return err
-	}
-	if err := m.saveLogin(f); err != nil || d == nil {
-		return err
-	}
-	return m.disks.Update(func(r *disks.Record) { r.LoginDisk = d.ID })
+	return m.disks.ReplaceLogin(d, func() error { return m.saveLogin(f) })
 }
 
-// saveLogin saves a login, and makes the machine's client use it at once. The client would otherwise watch only its
-// first file, whose disk may have failed.
+// saveLogin saves a login, and makes the machine's clients use it at once. A client would otherwise watch only its
+// first file, whose disk may have failed or left.
 func (m *Machine) saveLogin(f *join.File) error {
 	if err := m.disks.SaveLogin(f); err != nil {
 		return err
 	}
 	path, _ := m.disks.FindLogin()
-	if source := m.Trust(); source != nil && path != "" {
-		source.ReadFrom(m.disks.LoginFiles(path))
+	m.mu.Lock()
+	sources := []*trust.Source{m.Trust()}
+	for _, source := range m.keyClients {
+		sources = append(sources, source.Value())
+	}
+	m.mu.Unlock()
+	for _, source := range sources {
+		if source != nil && path != "" {
+			source.ReadFrom(m.disks.LoginFiles(path))
+		}
 	}
 	return nil
+}
+
+// revokeFormerLogins ends the logins on the disks that have left. It runs a round after keepLogin has replaced the
+// login, so that commands on this machine have read the new one.
+func (m *Machine) revokeFormerLogins(ctx context.Context) error {
+	return m.disks.RevokeFormerLogins(func(id protocol.ID) error {
+		err := operator.New(m.client).RevokeCertificate(ctx, id)
+		if err == nil {
+			m.log.Info("a former login of this machine is revoked, because a disk that has left may hold it", "certificate", id)
+		}
+		return err
+	})
 }
 
 // Trust returns the login that the machine's client uses. It is set when AwaitClient returns.
@@ -207,7 +222,16 @@ func (m *Machine) Trust() *trust.Source { return m.local.ClientTrust() }
 // OpenClientWithKey opens a client that connects with the machine's certificate, but has only the permissions of the
 // access key.
 func (m *Machine) OpenClientWithKey(ctx context.Context, key access.Key) (*client.Client, error) {
-	return m.openClientAs(ctx, client.Config{Key: key})
+	var own inprocess.Table
+	c, err := m.openClientAs(ctx, client.Config{Key: key, Direct: &own})
+	if err != nil {
+		return nil, err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.keyClients = slices.DeleteFunc(m.keyClients, func(source weak.Pointer[trust.Source]) bool { return source.Value() == nil })
+	m.keyClients = append(m.keyClients, weak.Make(own.ClientTrust()))
+	return c, nil
 }
 
 func (m *Machine) openClient(ctx context.Context) (*client.Client, error) {

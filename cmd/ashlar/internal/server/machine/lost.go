@@ -135,11 +135,12 @@ func (m *Machine) removeLostDisks(ctx context.Context, status *pb.ClusterStatus)
 			continue
 		}
 		nodes := m.site().ListNodes(status, e)
+		loss := giveup.Loss{Nodes: nodes, KeepsLogins: true}
 		if n := m.site().FindLiveNode(status, nodes); n != nil {
 			// Do not retry: a retry would remove the node as soon as its machine reboots.
 			m.log.Error("the node of a lost disk is not removed, because it responds on another machine; `ashlar node drain` retires it",
 				"disk", e.ID, "node", e.Node, "address", n.GetAddress())
-		} else if err := m.remove(ctx, status, nodes, func(member *pb.MetaMember) bool { return member.GetId() == e.Meta.ID }); err != nil {
+		} else if err := m.remove(ctx, status, loss, func(member *pb.MetaMember) bool { return member.GetId() == e.Meta.ID }); err != nil {
 			return err
 		} else {
 			m.log.Info("a lost disk has left the cluster", "disk", e.ID, "node", e.Node)
@@ -170,11 +171,10 @@ func (m *Machine) removeMachine(ctx context.Context, status *pb.ClusterStatus, n
 	if len(nodes) > 0 {
 		m.log.Info("a lost machine leaves the cluster", "machine", name, "nodes", nodes)
 	}
-	return m.remove(ctx, status, nodes, func(member *pb.MetaMember) bool { return giveup.MachineOf(member) == name })
+	return m.remove(ctx, status, giveup.Loss{Nodes: nodes}, func(member *pb.MetaMember) bool { return giveup.MachineOf(member) == name })
 }
 
-func (m *Machine) remove(ctx context.Context, status *pb.ClusterStatus, nodes []uint32, isLost func(*pb.MetaMember) bool) error {
-	loss := giveup.Loss{Nodes: nodes}
+func (m *Machine) remove(ctx context.Context, status *pb.ClusterStatus, loss giveup.Loss, isLost func(*pb.MetaMember) bool) error {
 	for _, member := range status.GetMembers() {
 		if isLost(member) {
 			loss.Members = append(loss.Members, member.GetId())
@@ -211,7 +211,7 @@ func (m *Machine) Swap(ctx context.Context, q giveup.Swap) (*pb.LayoutApplyAnswe
 	}
 	defer own.Close()
 	if q.Plan == nil {
-		return &pb.LayoutApplyAnswer{}, admin.New(own).Remove(ctx, q.Node, false)
+		return &pb.LayoutApplyAnswer{}, admin.New(own).RemoveWith(ctx, &pb.NodeRemoveRequest{Node: q.Node, EndsLogins: q.EndsLogins})
 	}
 	return admin.New(own).Apply(ctx, q.Plan, q.Reason)
 }

@@ -126,10 +126,11 @@ func (m *Machine) removeIfRebuilt(ctx context.Context, status *pb.ClusterStatus,
 			return err
 		}
 	}
-	err := admin.New(m.client).Remove(ctx, nodes[0], false)
+	// The cluster cannot tell the predecessor's login from this machine's, because both have the same name.
+	err := admin.New(m.client).RemoveWith(ctx, &pb.NodeRemoveRequest{Node: nodes[0], EndsLogins: new(true)})
 	// A successor that is the third node has raised the automatic replication factor. Only a metaserver may lower it.
 	if protocol.KindOf(err) == protocol.Locked && m.keptByLock != nodes[0] {
-		if _, err = m.Swap(ctx, giveup.Swap{Node: nodes[0]}); err == nil {
+		if _, err = m.Swap(ctx, giveup.Swap{Node: nodes[0], EndsLogins: new(true)}); err == nil {
 			m.log.Warn("the replication factor or the write quorum is back at its former value, which went past object lock; the audit log has it")
 		}
 	}

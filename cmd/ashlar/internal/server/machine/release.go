@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
@@ -131,15 +132,42 @@ func (m *Machine) releaseRemoved(ctx context.Context, status *pb.ClusterStatus) 
 		return false, err
 	}
 	e := absent[at]
+	d := m.disks.Find(e.ID)
+	isMember := slices.ContainsFunc(status.GetMembers(), func(member *pb.MetaMember) bool { return member.GetId() == e.Meta.ID })
+	if d != nil && !isMember && m.isIntact(d) && m.hasMetaserver(d) {
+		return false, nil // it has yet to notice its removal, and to find out whether the cluster needs its folder
+	}
 	if err := m.removeVotes(ctx, []string{e.ID}); err != nil {
 		return false, err
 	}
+	// This comes before the release, so that the next start repeats it after a crash.
+	m.eraseRemoved(e, isMember)
 	if err := m.releaseDisks([]string{e.ID}); err != nil {
 		return true, err
 	}
 	m.log.Info("the node of a disk was removed, so the disk is no longer used; an empty one in its folder takes its place",
 		"disk", e.ID, "node", e.Node, "folder", e.Path)
 	return true, nil
+}
+
+// eraseRemoved stops the roles on the disk of a removed node, and erases its keys. wasMember means that the Raft group
+// has just committed the removal of the disk's metaserver, and so has all its metadata. The caller holds m.changing.
+func (m *Machine) eraseRemoved(e disks.Entry, wasMember bool) {
+	var kept []string
+	var err error = protocol.Errorf(protocol.Disk, "the disk is missing or hangs")
+	if d := m.disks.Find(e.ID); d != nil && !d.Hangs() {
+		m.pauseRoles([]*disks.Disk{d}, roleBlock, roleMeta)
+		if roles := m.rolesOf(d); !roles.blockserver.isActive() && !roles.metaserver.isActive() {
+			kept, err = d.EraseSecrets(wasMember)
+		}
+	}
+	switch {
+	case err != nil:
+		m.log.Warn("a removed disk could not be erased. "+giveup.UnerasedAdvice, "folder", e.Path, "error", err)
+	case len(kept) > 0:
+		m.log.Warn("a removed disk keeps folders that may have writes which the cluster lacks, and the key of the CA; erase them if nothing is missing",
+			"folders", kept)
+	}
 }
 
 // describeSharedDisk lets `ashlar node remove` wait for releaseRemoved.

@@ -29,10 +29,9 @@ func (m *Machine) awaitVersion(ctx context.Context) (current protocol.Version) {
 }
 
 // clearMetaFolder disposes of the folder of a removed metaserver, whose metadata is at the log version held. It deletes
-// the folder only if the cluster's current log version includes all of those changes. After a forced quorum or a
-// restore, or if the leader runs on an old copy of its disk, the folder may have the newest metadata.
+// the folder only if the cluster's current log version includes all of those changes.
 func clearMetaFolder(d *disks.Disk, server string, held, current protocol.Version, log *slog.Logger) error {
-	if held.Generation == 0 || held.Generation == current.Generation && !current.Less(held) {
+	if metaserver.MayDiscard(held, current) {
 		log.Info("the cluster does not need this metaserver any more, so its folder is deleted", "disk", d.ID)
 		return metaserver.Discard(d.File(disks.MetaFolder))
 	}
