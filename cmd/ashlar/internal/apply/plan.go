@@ -191,8 +191,15 @@ func (s *Setup) Apply(ctx context.Context, c *client.Client) (Result, error) {
 // Ensure is the variant of Apply for server startup. The server must start even after an operator has revoked a key or
 // changed a setting, or a tenant has filled its quota, so a refused change is a warning. The server passes it on to [Record].
 func (s *Setup) Ensure(ctx context.Context, c *client.Client) (Result, error) {
-	return s.converge(ctx, c, func(p *Plan) error {
+	rest, deleted, err := s.omitDeleted(ctx, c)
+	if err != nil {
+		return Result{}, err
+	}
+	return rest.converge(ctx, c, func(p *Plan) error {
 		p.skipsRefused = true
+		for _, change := range deleted {
+			p.add(nil, change)
+		}
 		for _, s := range p.steps {
 			if s.refusalAtStart != "" {
 				s.changes[0].Refused = s.refusalAtStart
