@@ -52,11 +52,13 @@ func testCopyPrefix(t *testing.T, w *world) {
 
 	// Only names of up to three bytes fit behind this prefix.
 	far := strings.Repeat("x", protocol.MaxNameLength-3)
-	job := await(w.c.MovePrefix(ctx, w.bucket, "to/", w.bucket, far))
-	if f := job.Copy.Failures; job.Objects != small || job.Copy.Failed != 1 || len(f) != 1 || f[0].Name != "to/long" || !errors.Is(f[0].Err(), client.ErrInvalidArgument) {
-		t.Errorf("%+v, %+v", job, job.Copy)
+	if _, err := w.c.MovePrefix(ctx, w.bucket, "to/", w.bucket, far); !errors.Is(err, client.ErrInvalidArgument) || !strings.Contains(err.Error(), "to/long") {
+		t.Errorf("a move to names that are too long: %v", err)
 	}
-	job = await(w.c.MovePrefix(ctx, w.bucket, "to/", w.bucket, "moved/"))
+	job := await(w.c.MovePrefix(ctx, w.bucket, "to/", w.bucket, "moved/"))
+	if job.Objects != small+1 {
+		t.Errorf("the refused move has changed something: %+v", job)
+	}
 	w.get(w.bucket, "moved/long", append(slices.Repeat(a, protocol.MaxBlocksPerPage), b...))
 	if o, err := w.c.Stat(ctx, w.bucket, "moved/long"); err != nil || o.UserMetadata["color"] != "green" {
 		t.Errorf("%+v, %v", o, err)

@@ -150,6 +150,7 @@ const (
 	PathWorkPlan         = "/v1/work/plan"
 	PathPrefixDelete     = "/v1/prefix/delete"
 	PathPrefixCopy       = "/v1/prefix/copy"
+	PathPrefixCheck      = "/v1/prefix/check"
 	PathPrefixList       = "/v1/prefix/list"
 	PathPrefixCancel     = "/v1/prefix/cancel"
 	PathAudit            = "/v1/audit"

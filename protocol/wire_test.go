@@ -62,6 +62,7 @@ func TestWireNamesGolden(t *testing.T) {
 		{PathClusterStatus, "/v1/status"},
 		{PathPrefixDelete, "/v1/prefix/delete"},
 		{PathPrefixCopy, "/v1/prefix/copy"},
+		{PathPrefixCheck, "/v1/prefix/check"},
 		{PathPrefixList, "/v1/prefix/list"},
 		{PathLifecyclePreview, "/v1/lifecycle/preview"},
 		{PathPrefixCancel, "/v1/prefix/cancel"},

@@ -116,6 +116,9 @@ func nativeProbes(at *target, own string) (all []nativeProbe) {
 		&pb.BucketForkRequest{Bucket: b, ToBucket: forkOf(own), AcceptWiderAccess: true},
 		&pb.BucketForkRequest{Bucket: own, ToBucket: b})
 	add(protocol.PathPrefixCopy, alters, &pb.CopyPrefixRequest{Bucket: b, Prefix: closed, ToBucket: own, ToPrefix: "copy/"})
+	add(protocol.PathPrefixCheck, reads,
+		&pb.PrefixCheckRequest{Bucket: b, Prefix: closed, ToBucket: own, ToPrefix: strings.Repeat("x", protocol.MaxNameLength)},
+		&pb.PrefixCheckRequest{Bucket: b, Prefix: closed, At: at.snapshot, ToBucket: b, ToPrefix: closed, Restore: &pb.Restore{}})
 	add(protocol.PathPrefixDelete, alters, &pb.DeletePrefixRequest{Bucket: b, Prefix: closed})
 	add(protocol.PathPrefixCancel, alters, &pb.PrefixCancelRequest{Job: at.version})
 	add(protocol.PathUploadCreate, alters, &pb.UploadCreateRequest{Bucket: b})

@@ -78,12 +78,14 @@ func TestConditionsOnSSECHoldWithoutAGateway(t *testing.T) {
 				}
 			}
 		}
-		id, err := writer.CopyPrefix(ctx, bucket, "old/", bucket, "job/")
-		must(t, err)
-		job, err := writer.WaitPrefix(ctx, id, nil)
-		must(t, err)
-		if failed := job.Copy.Failures; job.Objects != 1 || len(failed) != 1 || failed[0].Name != "old/"+rule.denied || failed[0].Kind != protocol.Unauthorized {
-			t.Errorf("the job in %s has copied %d objects, and not %v", bucket, job.Objects, failed)
+		_, err := writer.CopyPrefix(ctx, bucket, "old/", bucket, "job/")
+		if OutcomeOf(err) != Denied || !strings.Contains(err.Error(), "old/"+rule.denied) {
+			t.Errorf("a job in %s: %v", bucket, err)
+		}
+		for name := range objects {
+			if name != rule.denied {
+				must(t, errorOf(writer.CopyPrefix(ctx, bucket, "old/"+name, bucket, "job/"+name)))
+			}
 		}
 	}
 }

@@ -49,7 +49,7 @@ type decider struct {
 	// encryption holds the encryption condition values for the puts that are being authorized (authz_encryption.go).
 	encryption access.Facts
 	// check is attached to the request's Raft command, so that the state machine can verify that the authorization
-	// still holds. It is nil for a read.
+	// still holds. It is nil for a read, except for prefixCheck.
 	check *record.AccessCheck
 }
 

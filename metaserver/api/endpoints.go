@@ -106,6 +106,7 @@ var endpoints = []endpoint{
 	// start (removeForeignJobs).
 	forClients(protocol.PathPrefixDelete, (*API).prefixDelete, access.DeleteObject, effects{Changes: access.Content}, onPrefix),
 	forClients(protocol.PathPrefixCopy, (*API).prefixCopy, access.PutObject, effects{Changes: access.Content}, needsOfPrefixCopy),
+	forClients(protocol.PathPrefixCheck, (*API).prefixCheck, access.ListBucket, effects{Reveals: access.Names | access.Settings}, needsOfPrefixCheck),
 	forClients(protocol.PathPrefixList, (*API).prefixList, access.Connect, effects{MayReveal: access.Names}, nil),
 	forClients(protocol.PathPrefixCancel, (*API).prefixCancel, access.Connect, effects{MayChange: access.Content | access.Snapshots}, nil),
 

@@ -1,11 +1,13 @@
 package api
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -28,6 +30,27 @@ func (a *API) prefixCopy(ctx context.Context, q *pb.CopyPrefixRequest) (*pb.Copy
 	}
 	a.cfg.Ended()
 	return &pb.CopyPrefixAnswer{Job: res.GetVersion()}, nil
+}
+
+// maxCheckedNames is the size of a page of prefixCheck.
+const maxCheckedNames = 4096
+
+// prefixCheck examines one page of the objects of a job that the client is about to start.
+func (a *API) prefixCheck(ctx context.Context, q *pb.PrefixCheckRequest) (*pb.PrefixCheckAnswer, error) {
+	return read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, q, func(r state.Reader, q *pb.PrefixCheckRequest) (*pb.PrefixCheckAnswer, error) {
+		return state.PrecheckJob(r, q, deciderOf(ctx).check, a.cfg.Now().UnixMilli(), maxCheckedNames)
+	})
+}
+
+// needsOfPrefixCheck decides as for the request that starts the job, and leaves in d.check what that command would carry.
+func needsOfPrefixCheck(d *decider, action access.Action, q *pb.PrefixCheckRequest) error {
+	d.check = &record.AccessCheck{Owner: d.caller.Owner}
+	cmd := state.CommandOfPrecheck(q)
+	if past := cmd.GetCopyPast(); past != nil {
+		return cmp.Or(needsOfCopyPast(d, action, past), d.guardMove(past))
+	}
+	present := cmd.GetCopyPrefix()
+	return cmp.Or(needsOfPrefixCopy(d, action, present), d.guardMove(present))
 }
 
 // prefixList returns the progress of the jobs on prefixes: all, or those that the client's key may

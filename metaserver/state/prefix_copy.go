@@ -118,11 +118,16 @@ func (a *applier) copyPrefixStep(q *record.CopyPrefixStep) *record.Result {
 	out := &record.PrefixStepResult{Stale: true}
 	if job := a.admitStep(VersionFromPB(q.Job)); job.GetCopy() != nil {
 		s := &copyStep{applier: a, job: job, redundancy: a.bucketRedundancy(job.Copy.ToBucket), budget: int(q.Count)}
-		a.keepsNullVersions = a.level() >= pointintime.Level && job.Copy.Restore != nil && job.Copy.BucketReturn == nil
+		a.keepsNullVersions = a.onlyAddsVersions(job)
 		out = s.run()
 		a.keepsNullVersions = false
 	}
 	return &record.Result{Version: VersionToPB(a.version()), Body: &record.Result_PrefixStep{PrefixStep: out}}
+}
+
+// onlyAddsVersions reports whether a job keeps null versions while versioning is suspended.
+func (a *applier) onlyAddsVersions(job *record.PrefixJob) bool {
+	return a.level() >= pointintime.Level && job.Copy.Restore != nil && job.Copy.BucketReturn == nil
 }
 
 func (s *copyStep) run() *record.PrefixStepResult {

@@ -42,7 +42,7 @@ func (s *copyStep) copyObject(p pendingCopy, source *record.Object) (finished bo
 		s.job.Kept++
 		return true
 	}
-	name := to.ToPrefix + strings.TrimPrefix(p.name, s.job.Prefix)
+	name := s.targetName(p.name)
 	if protocol.CheckName(name) != nil || to.At == nil && to.ToBucket == s.job.Bucket && strings.HasPrefix(name, s.job.Prefix) {
 		s.noteFailure(p, protocol.InvalidArgument)
 		return true
@@ -74,7 +74,7 @@ func (s *copyStep) copyObject(p pendingCopy, source *record.Object) (finished bo
 	case s.deniesEncryptionOf(s.job, source):
 		s.noteFailure(p, protocol.Unauthorized)
 		return true
-	case !s.fitsQuota(p, name, source):
+	case s.guardQuota(s.writeOfCopy(p, name, source)) != nil: // in every step, including the one that stores the object
 		s.noteFailure(p, protocol.QuotaExceeded)
 		return true
 	}
@@ -127,14 +127,17 @@ func (s *copyStep) copyObject(p pendingCopy, source *record.Object) (finished bo
 	return true
 }
 
-// fitsQuota reports whether the copy fits the quotas of the target bucket and its owner. It is checked in every job
-// step, including the one that stores the object.
-func (s *copyStep) fitsQuota(p pendingCopy, name string, source *record.Object) bool {
+func (s *copyStep) targetName(source string) string {
+	return s.job.Copy.ToPrefix + strings.TrimPrefix(source, s.job.Prefix)
+}
+
+// writeOfCopy describes the copy of source to name for the check of quotas.
+func (s *copyStep) writeOfCopy(p pendingCopy, name string, source *record.Object) write {
 	w := write{bucket: s.job.Copy.ToBucket, name: name, size: source.Size, jobOwner: s.job.Owner, markerOwner: oldOwner(source)}
 	if s.job.Copy.Moves {
 		w.removes = &pb.ObjectVersion{Bucket: s.job.Bucket, Name: p.name}
 	}
-	return s.guardQuota(w) == nil
+	return w
 }
 
 // canHandOver reports whether the new object can take over the references of its source. The

@@ -166,15 +166,22 @@ func (a *applier) guardLatePart(q *pb.CommitRequest) error {
 	return nil
 }
 
-// tryWrite simulates a write on a scratch overlay of the state, and returns that overlay for its usageChanges.
+// newTrial returns a scratch overlay of the state, whose usageChanges show what is done to it.
 // This avoids duplicating the trash and versioning rules that decide what a write keeps or frees.
-func (a *applier) tryWrite(w write) *applier {
+func (a *applier) newTrial() *applier {
 	trial := &applier{tx: tx{base: &a.tx}, m: a.m, cluster: &record.Cluster{}, nowUnixMs: a.nowUnixMs, keepsNullVersions: a.keepsNullVersions}
 	cluster, err := a.cluster.MarshalVT()
-	if a.noteError(cmp.Or(err, trial.cluster.UnmarshalVT(cluster))); a.err != nil {
+	a.noteError(cmp.Or(err, trial.cluster.UnmarshalVT(cluster)))
+	trial.cluster.OwnersCounted, trial.cluster.OwnersCursor = false, "" // Nothing reads the overlay's usage of owners.
+	return trial
+}
+
+// tryWrite simulates a write on a new trial, and returns that.
+func (a *applier) tryWrite(w write) *applier {
+	trial := a.newTrial()
+	if a.err != nil {
 		return trial
 	}
-	trial.cluster.OwnersCounted, trial.cluster.OwnersCursor = false, "" // Nothing reads the overlay's usage of owners.
 	if w.restores != nil {
 		trial.takeFromTrash(w.bucket, w.name, w.restores)
 	}

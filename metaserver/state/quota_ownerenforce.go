@@ -65,22 +65,10 @@ func (a *applier) guardOwnerQuota(w write, bucket string) error {
 	if marked, found := strings.CutPrefix(w.name, markerPrefix); found && w.bucket == protocol.GatewayBucket {
 		return a.guardNewOwner(marked, w.markerOwner, amount{})
 	}
-	charge, growth := a.chargeOf(bucket), ownerUsage{}
-	owner := charge.owner
-	if owner != "" && charge.buckets == 0 && bucket == w.bucket {
-		// A write that creates its bucket implicitly creates it for the default owner, outside the writer's quota.
-		writer := cmp.Or(w.jobOwner, a.callerOwner())
-		if w.returnsTo == "" && writer != protocol.DefaultOwner && a.quotaOfOwner(writer) != nil {
-			return protocol.Errorf(protocol.QuotaExceeded,
-				"the owner %s has a quota, so it must create a bucket before it writes to it; run `ashlar bucket create %s`",
-				protocol.Quote(writer), bucket)
-		}
-		owner = cmp.Or(w.returnsTo, protocol.DefaultOwner)
-		growth = charge.growthFor(owner)
-	}
+	owner, growth, err := a.findChargedOwner(w, bucket)
 	quota := a.quotaOfOwner(owner)
-	if quota == nil {
-		return nil
+	if err != nil || quota == nil {
+		return err
 	}
 	most := growth
 	if most.amount.add(amount{1, w.size}, 1); bucket == w.bucket && a.guardOwnerGrowth(owner, quota, most) == nil {
@@ -92,6 +80,24 @@ func (a *applier) guardOwnerQuota(w write, bucket string) error {
 		}
 	}
 	return a.guardOwnerGrowth(owner, quota, growth)
+}
+
+// findChargedOwner returns the owner that a write to bucket is charged to, and how much that owner's usage grows if the
+// write creates the bucket.
+func (a *applier) findChargedOwner(w write, bucket string) (owner string, creation ownerUsage, err error) {
+	charge := a.chargeOf(bucket)
+	if charge.owner == "" || charge.buckets != 0 || bucket != w.bucket {
+		return charge.owner, ownerUsage{}, nil
+	}
+	// A write that creates its bucket implicitly creates it for the default owner, outside the writer's quota.
+	writer := cmp.Or(w.jobOwner, a.callerOwner())
+	if w.returnsTo == "" && writer != protocol.DefaultOwner && a.quotaOfOwner(writer) != nil {
+		return "", ownerUsage{}, protocol.Errorf(protocol.QuotaExceeded,
+			"the owner %s has a quota, so it must create a bucket before it writes to it; run `ashlar bucket create %s`",
+			protocol.Quote(writer), bucket)
+	}
+	owner = cmp.Or(w.returnsTo, protocol.DefaultOwner)
+	return owner, charge.growthFor(owner), nil
 }
 
 // outgrowsOwnerQuota reports whether an object of this size could never fit the quota of the bucket's owner.

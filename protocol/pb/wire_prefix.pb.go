@@ -1380,12 +1380,279 @@ func (x *RestoreStep) GetModifiedUnixMs() int64 {
 	return 0
 }
 
+// PrefixCheckRequest asks whether a job would end whole, for one page of its objects. It changes nothing. If the job
+// would be refused, or an object would fail, the response is that error. Only the last page judges quotas.
+type PrefixCheckRequest struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Bucket   string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Prefix   string                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	ToBucket string                 `protobuf:"bytes,3,opt,name=to_bucket,json=toBucket,proto3" json:"to_bucket,omitempty"`
+	ToPrefix string                 `protobuf:"bytes,4,opt,name=to_prefix,json=toPrefix,proto3" json:"to_prefix,omitempty"`
+	// As in CopyPrefixRequest. It is ignored with at.
+	Moves bool `protobuf:"varint,5,opt,name=moves,proto3" json:"moves,omitempty"`
+	// As in CopyPastRequest. Without at, the job is that of a CopyPrefixRequest, and restore is ignored.
+	At      *Version `protobuf:"bytes,6,opt,name=at,proto3" json:"at,omitempty"`
+	Restore *Restore `protobuf:"bytes,7,opt,name=restore,proto3" json:"restore,omitempty"`
+	// The `next` of the previous page.
+	After         *PrefixCheckCursor `protobuf:"bytes,8,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PrefixCheckRequest) Reset() {
+	*x = PrefixCheckRequest{}
+	mi := &file_wire_prefix_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PrefixCheckRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PrefixCheckRequest) ProtoMessage() {}
+
+func (x *PrefixCheckRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_prefix_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PrefixCheckRequest.ProtoReflect.Descriptor instead.
+func (*PrefixCheckRequest) Descriptor() ([]byte, []int) {
+	return file_wire_prefix_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *PrefixCheckRequest) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *PrefixCheckRequest) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *PrefixCheckRequest) GetToBucket() string {
+	if x != nil {
+		return x.ToBucket
+	}
+	return ""
+}
+
+func (x *PrefixCheckRequest) GetToPrefix() string {
+	if x != nil {
+		return x.ToPrefix
+	}
+	return ""
+}
+
+func (x *PrefixCheckRequest) GetMoves() bool {
+	if x != nil {
+		return x.Moves
+	}
+	return false
+}
+
+func (x *PrefixCheckRequest) GetAt() *Version {
+	if x != nil {
+		return x.At
+	}
+	return nil
+}
+
+func (x *PrefixCheckRequest) GetRestore() *Restore {
+	if x != nil {
+		return x.Restore
+	}
+	return nil
+}
+
+func (x *PrefixCheckRequest) GetAfter() *PrefixCheckCursor {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+type PrefixCheckAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Set if more follows.
+	Next          *PrefixCheckCursor `protobuf:"bytes,1,opt,name=next,proto3" json:"next,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PrefixCheckAnswer) Reset() {
+	*x = PrefixCheckAnswer{}
+	mi := &file_wire_prefix_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PrefixCheckAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PrefixCheckAnswer) ProtoMessage() {}
+
+func (x *PrefixCheckAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_prefix_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PrefixCheckAnswer.ProtoReflect.Descriptor instead.
+func (*PrefixCheckAnswer) Descriptor() ([]byte, []int) {
+	return file_wire_prefix_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *PrefixCheckAnswer) GetNext() *PrefixCheckCursor {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+// PrefixCheckCursor says where a check continues.
+type PrefixCheckCursor struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The last name that is done.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// What the names so far add to the target bucket, and to its owner.
+	Bucket        *UsageGrowth `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Owner         *UsageGrowth `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PrefixCheckCursor) Reset() {
+	*x = PrefixCheckCursor{}
+	mi := &file_wire_prefix_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PrefixCheckCursor) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PrefixCheckCursor) ProtoMessage() {}
+
+func (x *PrefixCheckCursor) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_prefix_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PrefixCheckCursor.ProtoReflect.Descriptor instead.
+func (*PrefixCheckCursor) Descriptor() ([]byte, []int) {
+	return file_wire_prefix_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *PrefixCheckCursor) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *PrefixCheckCursor) GetBucket() *UsageGrowth {
+	if x != nil {
+		return x.Bucket
+	}
+	return nil
+}
+
+func (x *PrefixCheckCursor) GetOwner() *UsageGrowth {
+	if x != nil {
+		return x.Owner
+	}
+	return nil
+}
+
+type UsageGrowth struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Negative numbers are in two's complement.
+	Sum *Amount `protobuf:"bytes,1,opt,name=sum,proto3" json:"sum,omitempty"`
+	// The most that sum has been.
+	Peak          *Amount `protobuf:"bytes,2,opt,name=peak,proto3" json:"peak,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UsageGrowth) Reset() {
+	*x = UsageGrowth{}
+	mi := &file_wire_prefix_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UsageGrowth) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UsageGrowth) ProtoMessage() {}
+
+func (x *UsageGrowth) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_prefix_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UsageGrowth.ProtoReflect.Descriptor instead.
+func (*UsageGrowth) Descriptor() ([]byte, []int) {
+	return file_wire_prefix_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *UsageGrowth) GetSum() *Amount {
+	if x != nil {
+		return x.Sum
+	}
+	return nil
+}
+
+func (x *UsageGrowth) GetPeak() *Amount {
+	if x != nil {
+		return x.Peak
+	}
+	return nil
+}
+
 var File_wire_prefix_proto protoreflect.FileDescriptor
 
 const file_wire_prefix_proto_rawDesc = "" +
 	"\n" +
 	"\x11wire_prefix.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x13wire_snapshot.proto\"j\n" +
+	"wire.proto\x1a\x10wire_quota.proto\x1a\x13wire_snapshot.proto\"j\n" +
 	"\x13DeletePrefixRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x16\n" +
@@ -1491,7 +1758,25 @@ const file_wire_prefix_proto_rawDesc = "" +
 	"\tUNCHANGED\x10\x00\x12\v\n" +
 	"\aRESTORE\x10\x01\x12\n" +
 	"\n" +
-	"\x06DELETE\x10\x02B-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
+	"\x06DELETE\x10\x02\"\x9a\x02\n" +
+	"\x12PrefixCheckRequest\x12\x16\n" +
+	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
+	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x1b\n" +
+	"\tto_bucket\x18\x03 \x01(\tR\btoBucket\x12\x1b\n" +
+	"\tto_prefix\x18\x04 \x01(\tR\btoPrefix\x12\x14\n" +
+	"\x05moves\x18\x05 \x01(\bR\x05moves\x12\"\n" +
+	"\x02at\x18\x06 \x01(\v2\x12.ashlar.v1.VersionR\x02at\x12,\n" +
+	"\arestore\x18\a \x01(\v2\x12.ashlar.v1.RestoreR\arestore\x122\n" +
+	"\x05after\x18\b \x01(\v2\x1c.ashlar.v1.PrefixCheckCursorR\x05after\"E\n" +
+	"\x11PrefixCheckAnswer\x120\n" +
+	"\x04next\x18\x01 \x01(\v2\x1c.ashlar.v1.PrefixCheckCursorR\x04next\"\x85\x01\n" +
+	"\x11PrefixCheckCursor\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
+	"\x06bucket\x18\x02 \x01(\v2\x16.ashlar.v1.UsageGrowthR\x06bucket\x12,\n" +
+	"\x05owner\x18\x03 \x01(\v2\x16.ashlar.v1.UsageGrowthR\x05owner\"Y\n" +
+	"\vUsageGrowth\x12#\n" +
+	"\x03sum\x18\x01 \x01(\v2\x11.ashlar.v1.AmountR\x03sum\x12%\n" +
+	"\x04peak\x18\x02 \x01(\v2\x11.ashlar.v1.AmountR\x04peakB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
 
 var (
 	file_wire_prefix_proto_rawDescOnce sync.Once
@@ -1506,7 +1791,7 @@ func file_wire_prefix_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_prefix_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_prefix_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_wire_prefix_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_wire_prefix_proto_goTypes = []any{
 	(RestoreStep_Action)(0),       // 0: ashlar.v1.RestoreStep.Action
 	(*DeletePrefixRequest)(nil),   // 1: ashlar.v1.DeletePrefixRequest
@@ -1527,41 +1812,54 @@ var file_wire_prefix_proto_goTypes = []any{
 	(*RestoreCursor)(nil),         // 16: ashlar.v1.RestoreCursor
 	(*RestorePreviewAnswer)(nil),  // 17: ashlar.v1.RestorePreviewAnswer
 	(*RestoreStep)(nil),           // 18: ashlar.v1.RestoreStep
-	(*Call)(nil),                  // 19: ashlar.v1.Call
-	(*Version)(nil),               // 20: ashlar.v1.Version
-	(*Restore)(nil),               // 21: ashlar.v1.Restore
+	(*PrefixCheckRequest)(nil),    // 19: ashlar.v1.PrefixCheckRequest
+	(*PrefixCheckAnswer)(nil),     // 20: ashlar.v1.PrefixCheckAnswer
+	(*PrefixCheckCursor)(nil),     // 21: ashlar.v1.PrefixCheckCursor
+	(*UsageGrowth)(nil),           // 22: ashlar.v1.UsageGrowth
+	(*Call)(nil),                  // 23: ashlar.v1.Call
+	(*Version)(nil),               // 24: ashlar.v1.Version
+	(*Restore)(nil),               // 25: ashlar.v1.Restore
+	(*Amount)(nil),                // 26: ashlar.v1.Amount
 }
 var file_wire_prefix_proto_depIdxs = []int32{
-	19, // 0: ashlar.v1.DeletePrefixRequest.call:type_name -> ashlar.v1.Call
-	20, // 1: ashlar.v1.DeletePrefixAnswer.job:type_name -> ashlar.v1.Version
-	19, // 2: ashlar.v1.CopyPrefixRequest.call:type_name -> ashlar.v1.Call
-	20, // 3: ashlar.v1.CopyPrefixAnswer.job:type_name -> ashlar.v1.Version
+	23, // 0: ashlar.v1.DeletePrefixRequest.call:type_name -> ashlar.v1.Call
+	24, // 1: ashlar.v1.DeletePrefixAnswer.job:type_name -> ashlar.v1.Version
+	23, // 2: ashlar.v1.CopyPrefixRequest.call:type_name -> ashlar.v1.Call
+	24, // 3: ashlar.v1.CopyPrefixAnswer.job:type_name -> ashlar.v1.Version
 	9,  // 4: ashlar.v1.PrefixCopy.failures:type_name -> ashlar.v1.CopyFailure
-	20, // 5: ashlar.v1.PrefixCopy.at:type_name -> ashlar.v1.Version
-	21, // 6: ashlar.v1.PrefixCopy.restore:type_name -> ashlar.v1.Restore
+	24, // 5: ashlar.v1.PrefixCopy.at:type_name -> ashlar.v1.Version
+	25, // 6: ashlar.v1.PrefixCopy.restore:type_name -> ashlar.v1.Restore
 	7,  // 7: ashlar.v1.PrefixCopy.left_out:type_name -> ashlar.v1.LeftOut
 	8,  // 8: ashlar.v1.PrefixCopy.bucket_return:type_name -> ashlar.v1.BucketReturn
 	6,  // 9: ashlar.v1.PrefixCopy.fork:type_name -> ashlar.v1.ForkJob
-	20, // 10: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
-	20, // 11: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
-	20, // 12: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
+	24, // 10: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
+	24, // 11: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
+	24, // 12: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
 	5,  // 13: ashlar.v1.PrefixJobInfo.copy:type_name -> ashlar.v1.PrefixCopy
 	11, // 14: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
-	20, // 15: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
-	20, // 16: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
-	20, // 17: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
-	20, // 18: ashlar.v1.RestorePreviewRequest.at:type_name -> ashlar.v1.Version
+	24, // 15: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
+	24, // 16: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
+	24, // 17: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
+	24, // 18: ashlar.v1.RestorePreviewRequest.at:type_name -> ashlar.v1.Version
 	16, // 19: ashlar.v1.RestorePreviewRequest.after:type_name -> ashlar.v1.RestoreCursor
-	20, // 20: ashlar.v1.RestoreCursor.comparing:type_name -> ashlar.v1.Version
+	24, // 20: ashlar.v1.RestoreCursor.comparing:type_name -> ashlar.v1.Version
 	18, // 21: ashlar.v1.RestorePreviewAnswer.steps:type_name -> ashlar.v1.RestoreStep
 	7,  // 22: ashlar.v1.RestorePreviewAnswer.left_out:type_name -> ashlar.v1.LeftOut
 	16, // 23: ashlar.v1.RestorePreviewAnswer.next:type_name -> ashlar.v1.RestoreCursor
 	0,  // 24: ashlar.v1.RestoreStep.action:type_name -> ashlar.v1.RestoreStep.Action
-	25, // [25:25] is the sub-list for method output_type
-	25, // [25:25] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	24, // 25: ashlar.v1.PrefixCheckRequest.at:type_name -> ashlar.v1.Version
+	25, // 26: ashlar.v1.PrefixCheckRequest.restore:type_name -> ashlar.v1.Restore
+	21, // 27: ashlar.v1.PrefixCheckRequest.after:type_name -> ashlar.v1.PrefixCheckCursor
+	21, // 28: ashlar.v1.PrefixCheckAnswer.next:type_name -> ashlar.v1.PrefixCheckCursor
+	22, // 29: ashlar.v1.PrefixCheckCursor.bucket:type_name -> ashlar.v1.UsageGrowth
+	22, // 30: ashlar.v1.PrefixCheckCursor.owner:type_name -> ashlar.v1.UsageGrowth
+	26, // 31: ashlar.v1.UsageGrowth.sum:type_name -> ashlar.v1.Amount
+	26, // 32: ashlar.v1.UsageGrowth.peak:type_name -> ashlar.v1.Amount
+	33, // [33:33] is the sub-list for method output_type
+	33, // [33:33] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_wire_prefix_proto_init() }
@@ -1570,6 +1868,7 @@ func file_wire_prefix_proto_init() {
 		return
 	}
 	file_wire_proto_init()
+	file_wire_quota_proto_init()
 	file_wire_snapshot_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1577,7 +1876,7 @@ func file_wire_prefix_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_prefix_proto_rawDesc), len(file_wire_prefix_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   18,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

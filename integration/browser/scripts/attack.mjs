@@ -45,7 +45,7 @@ async function recover(tab, { bucket, settings, objects, javaScriptEnabled = tru
     await tab.go(`/buckets/${bucket}/changes`);
   }
   await tab.follow(tab.link("Preview a restore to before this", thief));
-  await tab.see(objects < manyObjects ? `${objects} to restore` : /\d to restore/); // a long comparison may end early
+  await tab.see(`${objects.toLocaleString("en-US")} to restore`);
   await look("preview");
   await tab.page.getByLabel(/to confirm/).fill(bucket);
   await tab.follow(tab.button("Restore"));

@@ -144,7 +144,8 @@ func TestPreviewCountsOnlyWhatTheKeyMayRead(t *testing.T) {
 		c, err := s.Config.OpenWithKey(t.Context(), s.CreateKey("read,list,history:docs"))
 		must(t, err)
 		defer c.Close()
-		plan, err := query.PlanRestore(t.Context(), c, "docs", "", at, time.Time{}, func(query.Action, *client.Object) error { return nil })
+		plan := &query.RestorePlan{Bucket: "docs", To: client.Moment{Version: at}}
+		_, err = plan.Run(t.Context(), c, func() bool { return true }, func(query.Action, *client.Object) error { return nil })
 		if err != nil || plan.LeftOut.LegalHold != want {
 			t.Errorf("without %s: %+v, %v", denied, plan, err)
 		}

@@ -24,7 +24,7 @@ type RecentWrites struct {
 	oldest client.Object
 }
 
-// Add takes a step of PlanRestore.
+// Add takes a step of a RestorePlan.
 func (w *RecentWrites) Add(action Action, o *client.Object) {
 	if action == Delete || w.Before.IsZero() || w.Before.Sub(o.Modified) > recentPeriod {
 		return

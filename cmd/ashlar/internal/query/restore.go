@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/backup/carry"
 	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/protocol"
@@ -59,40 +60,113 @@ const (
 
 var actions = map[pb.RestoreStep_Action]Action{pb.RestoreStep_UNCHANGED: Unchanged, pb.RestoreStep_RESTORE: Restore, pb.RestoreStep_DELETE: Delete}
 
-// Plan has what PlanRestore has found beside its steps.
-type Plan struct {
-	LeftOut client.LeftOut
-	// IsPartial means that the time was over before the last name.
-	IsPartial bool
+// RestorePlan is the preview of a restore, for the command and the console. Run fills it.
+type RestorePlan struct {
+	Bucket, Prefix string
+	// To is the restore point.
+	To client.Moment
+	// KeepsNew spares the objects that are newer than that. SkipsUndo means that no snapshot is taken first.
+	KeepsNew, SkipsUndo bool
+
+	// Restored, Deleted and Unchanged count objects, and Bytes is the size of the restored ones.
+	Restored, Deleted, Unchanged, Bytes uint64
+	LeftOut                             client.LeftOut
+	Recent                              RecentWrites
+	// Warnings and Refusal are set once the plan is complete. Refusal is why the restore would not start.
+	Warnings []string
+	Refusal  error
+
+	// IsCompared means that the counts are complete. Only the check of the quotas may remain.
+	IsCompared   bool
+	compareAfter *pb.RestoreCursor
+	checkAfter   *pb.PrefixCheckCursor
 }
 
-// PlanRestore asks the cluster what a restore would do. It calls fn, in name order, for each object below prefix that
-// exists now or existed at the version at, with the name, size and date of that time, or else the current ones. An error
-// from fn ends it. It asks for no more pages after end, unless that is zero.
-func PlanRestore(
-	ctx context.Context, c *client.Client, bucket, prefix string, at client.Version, end time.Time, fn func(Action, *client.Object) error,
-) (plan Plan, err error) {
-	q := &pb.RestorePreviewRequest{Bucket: bucket, Prefix: prefix, At: pbversion.To(at)}
-	for {
-		var page pb.RestorePreviewAnswer
-		if err := c.Ask(ctx, protocol.PathRestorePreview, q, &page); err != nil {
-			return plan, err
+// Run asks the cluster what the restore would do, page by page while goOn returns true. Another call continues where it
+// has stopped or failed. Run calls onChange in name order for each object that would change, with the size and date of the
+// restore point, or else the current ones.
+func (p *RestorePlan) Run(ctx context.Context, c *client.Client, goOn func() bool, onChange func(Action, *client.Object) error) (isDone bool, err error) {
+	p.Recent.Before = p.To.Time
+	for !p.IsCompared {
+		if err := p.comparePage(ctx, c, onChange); err != nil {
+			return false, err
 		}
-		for _, s := range page.Steps {
-			if err := fn(actions[s.Action], &client.Object{Name: s.Name, Size: int64(s.Size), Modified: time.UnixMilli(s.ModifiedUnixMs)}); err != nil {
-				return plan, err
-			}
-		}
-		sum, more := &plan.LeftOut, page.LeftOut
-		sum.Tags += more.GetTags()
-		sum.ACL += more.GetAcl()
-		sum.Owner += more.GetOwner()
-		sum.Retention += more.GetRetention()
-		sum.LegalHold += more.GetLegalHold()
-		q.After = page.Next
-		plan.IsPartial = page.Next != nil
-		if isLate := !end.IsZero() && time.Now().After(end); page.Next == nil || isLate {
-			return plan, nil
+		if !p.IsCompared && !goOn() {
+			return false, nil
 		}
 	}
+	for {
+		if err := p.checkPage(ctx, c); err != nil {
+			return false, err
+		}
+		if p.checkAfter == nil {
+			break
+		}
+		if !goOn() {
+			return false, nil
+		}
+	}
+	p.Warnings = carry.Restore.DescribeLeftOut("would leave out", p.LeftOut)
+	if p.Restored > 0 {
+		p.Warnings = append(p.Warnings, WarnOfExpiry(ctx, c, Restored{Bucket: p.Bucket, Prefix: p.Prefix})...)
+	}
+	return true, nil
+}
+
+func (p *RestorePlan) comparePage(ctx context.Context, c *client.Client, onChange func(Action, *client.Object) error) error {
+	q := &pb.RestorePreviewRequest{Bucket: p.Bucket, Prefix: p.Prefix, At: pbversion.To(p.To.Version), After: p.compareAfter}
+	var page pb.RestorePreviewAnswer
+	if err := c.Ask(ctx, protocol.PathRestorePreview, q, &page); err != nil {
+		return err
+	}
+	for _, s := range page.Steps {
+		action, object := actions[s.Action], &client.Object{Name: s.Name, Size: int64(s.Size), Modified: time.UnixMilli(s.ModifiedUnixMs)}
+		p.Recent.Add(action, object)
+		switch {
+		case action == Unchanged:
+			p.Unchanged++
+			continue
+		case action == Restore:
+			p.Restored++
+			p.Bytes += s.Size
+		case p.KeepsNew:
+			continue
+		default:
+			p.Deleted++
+		}
+		if err := onChange(action, object); err != nil {
+			return err
+		}
+	}
+	sum, more := &p.LeftOut, page.LeftOut
+	sum.Tags += more.GetTags()
+	sum.ACL += more.GetAcl()
+	sum.Owner += more.GetOwner()
+	sum.Retention += more.GetRetention()
+	sum.LegalHold += more.GetLegalHold()
+	p.compareAfter, p.IsCompared = page.Next, page.Next == nil
+	return nil
+}
+
+// checkPage makes the check with which client.RestorePrefix begins.
+func (p *RestorePlan) checkPage(ctx context.Context, c *client.Client) error {
+	q := &pb.PrefixCheckRequest{
+		Bucket: p.Bucket, Prefix: p.Prefix, ToBucket: p.Bucket, ToPrefix: p.Prefix, At: pbversion.To(p.To.Version),
+		Restore: &pb.Restore{KeepsNew: p.KeepsNew}, After: p.checkAfter,
+	}
+	if !p.SkipsUndo {
+		q.Restore.Undo = "before-previewed-restore" // Any unused name will do, because the check stores nothing.
+	}
+	var page pb.PrefixCheckAnswer
+	switch err := c.Ask(ctx, protocol.PathPrefixCheck, q, &page); protocol.KindOf(err) {
+	case protocol.QuotaExceeded, protocol.Unauthorized, protocol.PreconditionFailed, protocol.LimitExceeded, protocol.NoSuchBucket:
+		p.Refusal = err
+	case protocol.NotFound: // During a rolling upgrade, a metaserver may lack the route.
+	default:
+		if err != nil {
+			return err
+		}
+	}
+	p.checkAfter = page.Next
+	return nil
 }

@@ -9,8 +9,8 @@
 //     content type (content.go).
 //   - Conditional changes. A delete, rename or replacement applies only to the version that the page has shown.
 //   - Bounded pages. A web page has at most web.PageRows rows. A scan for rows stops after scanTime, and the page shows
-//     how far it got. A sorted page reads at most maxSorted rows. The sizes of folders are added up in steps, one
-//     for each update of their page (sizes.go).
+//     how far it got. A sorted page reads at most maxSorted rows. The sizes of folders and the preview of a restore are
+//     added up in steps, one for each update of their page (scans.go).
 //   - A zip file is complete or invalid. It gets its central directory only after every object was read whole (zip.go).
 package browse
 
@@ -27,7 +27,7 @@ var files embed.FS
 // Section returns the pages below /buckets, without the settings of a bucket.
 func Section() web.Section {
 	uploads, zips := newUploads(), &zips{}
-	sizes := &sizeScans{paused: map[<-chan struct{}][]pausedScan{}}
+	sizes, previews := &sizeScans{}, &restorePreviews{}
 	return web.Section{Files: files, Funcs: template.FuncMap{"cause": causeText}, Routes: []web.Route{
 		{Pattern: "GET /buckets", Handle: listBuckets},
 		{Pattern: "POST /buckets", Handle: createBucket},
@@ -59,7 +59,7 @@ func Section() web.Section {
 		{Pattern: "POST /buckets/{bucket}/snapshots", Handle: createSnapshot, GrantsNothing: true},
 		{Pattern: "POST /buckets/{bucket}/snapshots/delete", Handle: deleteSnapshot},
 		{Pattern: "POST /buckets/{bucket}/fork", Handle: forkBucket},
-		{Pattern: "GET /buckets/{bucket}/restore", Handle: reviewRestore},
+		{Pattern: "GET /buckets/{bucket}/restore", Handle: previews.show},
 		{Pattern: "POST /buckets/{bucket}/restore", Handle: restorePrefix},
 	}}
 }

@@ -57,6 +57,11 @@ func (j jobRow) isComplete() bool {
 	return j.State == "done" && j.Kept+j.Failed() == 0 && !lacks
 }
 
+// hasFallenShort reports whether a job has ended without doing all its work.
+func hasFallenShort(job client.PrefixJob) bool {
+	return job.State != "" && job.State != "running" && !jobRow{job}.isComplete()
+}
+
 func listJobs(r *web.Request, bucket string) (rows []jobRow, err error) {
 	deletes, err := r.Direct.PrefixJobs(r.DirectContext(), true)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// rename gives an object or a folder another name in its bucket. It replaces nothing.
+// rename gives an object or a folder another name in its bucket. It replaces nothing, unless the user merges two folders.
 func rename(r *web.Request) error {
 	from, err := parseItem(param(r, "item"))
 	if err != nil {
@@ -28,6 +28,9 @@ func rename(r *web.Request) error {
 	if from.IsFolder {
 		return renameFolder(r, bucket, from.Name, strings.TrimSuffix(to, "/")+"/")
 	}
+	if strings.HasSuffix(to, "/") {
+		to += strings.TrimPrefix(from.Name, folder)
+	}
 	_, err = r.Client.Move(r.Context(), client.Source{Bucket: bucket, Name: from.Name, Version: from.Version}, bucket, to, client.IfAbsent())
 	if errors.Is(err, client.ErrPreconditionFailed) {
 		return protocol.Errorf(protocol.PreconditionFailed, "there is an object %s already; choose another name, or delete that one first", protocol.Quote(to))
@@ -39,20 +42,32 @@ func rename(r *web.Request) error {
 }
 
 func renameFolder(r *web.Request, bucket, from, to string) error {
-	for _, err := range r.Client.List(r.Context(), bucket, client.WithPrefix(to), client.WithPageSize(1)) {
-		if err != nil {
+	if r.PostFormValue("merge") == "" {
+		if err := checkNoFolder(r, bucket, to); err != nil {
 			return err
 		}
-		return protocol.Errorf(protocol.PreconditionFailed, "there is a folder %s already; choose another name, or merge the two with `ashlar mv -r`",
-			protocol.Quote(to))
 	}
 	job, err := r.Client.MovePrefix(r.Context(), bucket, from, bucket, to)
 	if err != nil {
 		return err
 	}
-	said := "Began to rename to "
-	if awaitJobs(r, job) {
-		said = "Renamed to "
+	listing := web.BucketURL(bucket, "", "prefix", folderOf(to))
+	switch ended, isComplete := awaitLastJob(r, job); {
+	case isComplete:
+		return r.Done(listing, "Renamed to "+toastName(to))
+	case hasFallenShort(ended):
+		r.Alert("some objects still have their old names; to move them, rename the folder again with \"Merge folders\"")
+		return r.Done(listing, "")
 	}
-	return r.Done(web.BucketURL(bucket, "", "prefix", folderOf(to)), said+toastName(to))
+	return r.Done(listing, "Began to rename to "+toastName(to))
+}
+
+func checkNoFolder(r *web.Request, bucket, folder string) error {
+	for _, err := range r.Client.List(r.Context(), bucket, client.WithPrefix(folder), client.WithPageSize(1)) {
+		if err != nil {
+			return err
+		}
+		return protocol.Errorf(protocol.PreconditionFailed, "there is a folder %s already; choose another name, or tick \"Merge folders\"", protocol.Quote(folder))
+	}
+	return nil
 }

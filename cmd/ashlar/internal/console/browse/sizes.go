@@ -1,10 +1,7 @@
 package browse
 
 import (
-	"context"
-	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
@@ -14,57 +11,8 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-const (
-	// sizeStepTime is how long each update of the page continues its scan.
-	sizeStepTime = time.Second
-	// maxPausedScans bounds the unfinished scans of one sign-in. A further one replaces the oldest.
-	maxPausedScans = 4
-)
-
-// sizeScans keeps unfinished scans between the updates of their pages. Only a request advances a scan, with the rights
-// of that request, so a scan stops when its page is closed.
 type sizeScans struct {
-	mu sync.Mutex
-	// paused has the scans of each sign-in, the oldest first. The key is the Done channel of web.Request.SignInContext.
-	paused map[<-chan struct{}][]pausedScan
-}
-
-type pausedScan struct {
-	cfg  foldersize.Config
-	scan *foldersize.Scan
-}
-
-// take removes a paused scan, so that only one request runs it. It returns nil if there is none.
-func (s *sizeScans) take(signIn context.Context, cfg foldersize.Config) *foldersize.Scan {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	own := s.paused[signIn.Done()]
-	at := slices.IndexFunc(own, func(p pausedScan) bool { return p.cfg == cfg })
-	if at < 0 {
-		return nil
-	}
-	scan := own[at].scan
-	s.paused[signIn.Done()] = slices.Delete(own, at, at+1)
-	return scan
-}
-
-func (s *sizeScans) pause(signIn context.Context, cfg foldersize.Config, scan *foldersize.Scan) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	own, isKnown := s.paused[signIn.Done()]
-	if !isKnown {
-		context.AfterFunc(signIn, func() { s.forget(signIn) })
-	}
-	if len(own) == maxPausedScans {
-		own = slices.Delete(own, 0, 1)
-	}
-	s.paused[signIn.Done()] = append(own, pausedScan{cfg, scan})
-}
-
-func (s *sizeScans) forget(signIn context.Context) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.paused, signIn.Done())
+	pausedScans[foldersize.Config, foldersize.Scan]
 }
 
 // advance runs one step of a scan. Loading the page begins a new scan, and reads only one page of the listing.
@@ -73,7 +21,7 @@ func (s *sizeScans) advance(r *web.Request, cfg foldersize.Config) (found folder
 	if scan == nil || !r.IsRefresh() {
 		scan = foldersize.New(cfg)
 	}
-	end := time.Now().Add(sizeStepTime)
+	end := time.Now().Add(scanStepTime)
 	isDone, err = scan.Run(r.Context(), r.Client, func(client.Amount) bool { return r.IsRefresh() && time.Now().Before(end) })
 	found = scan.Result()
 	// After an outage, the next update resumes the scan.

@@ -40,11 +40,16 @@ on("click", "[data-toggle]", (button) => {
 on("click", "[data-rename]", (button) => {
   const input = document.querySelector("#rename input[name=to]");
   input.value = button.dataset.rename;
+  input.form.elements.merge.checked = false;
+  input.form.querySelector("#merge-folders").hidden = !input.value.endsWith("/");
   const name = input.value.replace(/\/$/, "");
   const start = name.lastIndexOf("/") + 1;
   const dot = name.lastIndexOf(".");
   input.setSelectionRange(start, dot > start ? dot : name.length);
 });
+
+// A box that changes what the page shows loads that page.
+on("change", "input[data-address]", (box) => location.replace(box.dataset.address));
 
 // A search builds its address here. The browser's own way changes line breaks in a prefix.
 on("submit", "main form:not([method=post], [method=dialog])", (form, event) => {

@@ -1,0 +1,95 @@
+package console_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/ashlar/ashlar/client"
+)
+
+const disabledRestore = "disabled>Restore<"
+
+func (s *site) snapshot(name string) {
+	s.t.Helper()
+	_, err := s.Client.CreateSnapshot(s.t.Context(), s.bucket, name)
+	must(s.t, err)
+}
+
+func (s *site) setQuota(bytes int64) {
+	s.t.Helper()
+	_, err := s.Client.SetBucket(s.t.Context(), s.bucket, client.BucketChange{QuotaBytes: &bytes})
+	must(s.t, err)
+}
+
+func TestRestorePreviewCountsToTheEnd(t *testing.T) {
+	t.Parallel()
+	s := openSite(t, "docs", client.BucketChange{})
+	inParallel(t, 100, func(i int) error {
+		_, err := s.Client.Put(t.Context(), "docs", fmt.Sprint("a/", i), strings.NewReader("x"))
+		return err
+	})
+	s.snapshot("monday")
+	for folder := range 12 {
+		s.copyPrefix("a/", fmt.Sprint("new/", folder, "/"))
+	}
+	address := s.url("/restore", "at", "monday")
+	first := s.Get(address).Expect(200, "Still counting", "So far: 0 to restore 900 to delete")
+	if !strings.Contains(first.Body, disabledRestore) {
+		t.Error("Restore is enabled before the preview is complete")
+	}
+	last := s.finishScan(address).Expect(200, "0 to restore 1,200 to delete 100 unchanged", "and 1,100 more").ExpectNo("So far", disabledRestore)
+	s.finishScan(findAll(last, `data-address="([^"]*)"`)[0]).Expect(200, "0 to restore 0 to delete 100 unchanged").ExpectNo("new/")
+}
+
+func TestRestoreThatCannotFitIsRefused(t *testing.T) {
+	t.Parallel()
+	s := openSite(t, "docs", client.BucketChange{Versioning: client.VersioningEnabled, ObjectLock: true})
+	s.put("a", "then", client.WithLock(client.LockChange{LegalHold: new(true)}))
+	s.put("b", "then")
+	s.snapshot("monday")
+	s.put("a", "now")
+	s.put("b", "now")
+	s.setQuota(18)
+	address := s.url("/restore", "at", "monday")
+	if p := s.Get(address).Expect(200, "2 to restore", "cannot start", "--quota 22", "legal hold of 1 object"); !strings.Contains(p.Body, disabledRestore) {
+		t.Error("Restore is enabled although it cannot fit")
+	}
+	s.Post(address, "confirm", "docs").Expect(403, "nothing was changed")
+	s.expect("a", "now", "b", "now")
+	s.Get(s.url("/snapshots")).ExpectNo("before-")
+
+	s.setQuota(22)
+	s.as("read,list,history:docs").Get(address).Expect(200, "2 to restore", "cannot start")
+	s.Get(address).ExpectNo("cannot start", disabledRestore)
+	s.Post(address, "confirm", "docs").Expect(200)
+	s.awaitJobs()
+	s.expect("a", "then", "b", "then")
+}
+
+func TestRenameIsWholeOrRefused(t *testing.T) {
+	t.Parallel()
+	s := openSite(t, "docs", withHistory)
+	s.put("f/1", "one")
+	s.put("f/2", "two")
+	s.setQuota(9)
+	rename := s.link(s.Get(s.url("")), "/rename")
+	s.Post(rename, "to", "g").Expect(403, "--quota 12")
+	s.expect("f/1", "one", "f/2", "two")
+
+	s.setQuota(100)
+	_, err := s.Client.Move(t.Context(), client.Source{Bucket: "docs", Name: "f/1"}, "docs", "g/1")
+	must(t, err)
+	s.Post(rename, "to", "g").Expect(412, "Merge folders")
+	s.Post(rename, "to", "g", "merge", "on").Expect(200)
+	s.awaitJobs()
+	s.expect("g/1", "one", "g/2", "two")
+}
+
+func TestRenameIntoAFolder(t *testing.T) {
+	t.Parallel()
+	s := openSite(t, "docs", client.BucketChange{})
+	s.put("inbox/invoice.pdf", "due")
+	s.Post(s.link(s.Get(s.url("", "prefix", "inbox/")), "/rename"), "to", "archive/").Expect(200, "Renamed to archive/invoice.pdf")
+	s.expect("archive/invoice.pdf", "due")
+}
