@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -131,7 +132,7 @@ func (a *applier) publish(kind pb.FeedKind, v *Stored, details *eventDetails) {
 		a.noteError(brokenInvariant("feeds", "bucket %s has two events at version %s", v.Bucket, version))
 	}
 	e := a.describeInEvent(v)
-	e.Kind, e.AtUnixMs, e.Key, e.From = kind, a.nowUnixMs, a.asked.key, a.asked.from
+	e.Kind, e.AtUnixMs, e.Key, e.From = kind, a.nowUnixMs, a.asked.key, a.addressOfClient()
 	if a.asked.forKey != "" {
 		e.Key = a.asked.forKey
 	}
@@ -154,6 +155,16 @@ func (a *applier) publish(kind pb.FeedKind, v *Stored, details *eventDetails) {
 		feed.WrittenSize += e.Size
 	}
 	a.storeFeed(v.Bucket, feed)
+}
+
+// addressOfClient returns the address of a gateway's or a console's client, or else of the sender. The unspecified address
+// marks the imports of a move from MinIO (package movemark), so no client's address replaces or imitates it.
+func (a *applier) addressOfClient() []byte {
+	isUnspecified := func(address []byte) bool { return len(bytes.Trim(address, "\x00")) == 0 }
+	if a.level() < 10 || isUnspecified(a.asked.from) || isUnspecified(a.asked.clientFrom) {
+		return a.asked.from
+	}
+	return a.asked.clientFrom
 }
 
 func storesObject(e *pb.FeedEvent) bool {

@@ -100,8 +100,8 @@ func (r Audit) About(zone *time.Location) string {
 	}
 	if r.Kind == "remove-node" {
 		parts = append(parts, fmt.Sprintf("node %d", r.Nodes[0]))
-		if r.AcceptLoss {
-			parts = append(parts, fmt.Sprintf("loss accepted, %d blocks with too few copies", r.CriticalBlocks))
+		if r.AcceptLoss { // Giving up a disk or a machine forces the removal, also if no object needs the node.
+			parts = append(parts, fmt.Sprintf("forced, %d of its blocks had at most a write quorum of copies", r.CriticalBlocks))
 		}
 	}
 	if r.Kind == "node-stopped" || r.Kind == "node-added" {
