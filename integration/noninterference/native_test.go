@@ -117,6 +117,7 @@ func nativeProbes(at *target, own string) (all []nativeProbe) {
 		&pb.BucketForkRequest{Bucket: own, ToBucket: b})
 	add(protocol.PathPrefixCopy, alters, &pb.CopyPrefixRequest{Bucket: b, Prefix: closed, ToBucket: own, ToPrefix: "copy/"})
 	add(protocol.PathPrefixCheck, reads,
+		&pb.PrefixCheckRequest{Fork: &pb.BucketForkRequest{Bucket: b, At: at.snapshot, ToBucket: forkOf(own), AcceptWiderAccess: true}},
 		&pb.PrefixCheckRequest{Bucket: b, Prefix: closed, ToBucket: own, ToPrefix: strings.Repeat("x", protocol.MaxNameLength)},
 		&pb.PrefixCheckRequest{Bucket: b, Prefix: closed, At: at.snapshot, ToBucket: b, ToPrefix: closed, Restore: &pb.Restore{}})
 	add(protocol.PathPrefixDelete, alters, &pb.DeletePrefixRequest{Bucket: b, Prefix: closed})

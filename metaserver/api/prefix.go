@@ -45,6 +45,9 @@ func (a *API) prefixCheck(ctx context.Context, q *pb.PrefixCheckRequest) (*pb.Pr
 // needsOfPrefixCheck decides as for the request that starts the job, and leaves in d.check what that command would carry.
 func needsOfPrefixCheck(d *decider, action access.Action, q *pb.PrefixCheckRequest) error {
 	d.check = &record.AccessCheck{Owner: d.caller.Owner}
+	if fork := q.GetFork(); fork != nil {
+		return cmp.Or(needsOfBucketFork(d, access.CreateBucket, fork), d.guardMove(fork))
+	}
 	cmd := state.CommandOfPrecheck(q)
 	if past := cmd.GetCopyPast(); past != nil {
 		return cmp.Or(needsOfCopyPast(d, action, past), d.guardMove(past))

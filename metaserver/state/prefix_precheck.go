@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -9,8 +10,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// One log entry cannot read all objects of a job. So before a client starts a job that copies, moves or restores a
-// prefix, it asks page by page whether the job would end whole. Each page starts the job on a scratch overlay of the
+// One log entry cannot read all objects of a job. So before a client starts a job that copies, moves, restores or
+// forks, it asks page by page whether the job would end whole. Each page starts the job on a scratch overlay of the
 // state, and tries the next objects there. This reserves nothing: the job itself still checks each object.
 
 // maxComparedBlocks bounds the blocks that a page compares beyond its budget. An object that needs more counts as different.
@@ -51,6 +52,9 @@ func PrecheckJob(r Reader, q *pb.PrefixCheckRequest, access *record.AccessCheck,
 
 // CommandOfPrecheck returns the command that starts the job which q asks about.
 func CommandOfPrecheck(q *pb.PrefixCheckRequest) *record.Command {
+	if q.Fork != nil {
+		return &record.Command{Body: &record.Command_ForkBucket{ForkBucket: q.Fork}}
+	}
 	if q.At == nil {
 		return &record.Command{Body: &record.Command_CopyPrefix{CopyPrefix: &pb.CopyPrefixRequest{
 			Bucket: q.Bucket, Prefix: q.Prefix, ToBucket: q.ToBucket, ToPrefix: q.ToPrefix, Moves: q.Moves,
@@ -62,11 +66,13 @@ func CommandOfPrecheck(q *pb.PrefixCheckRequest) *record.Command {
 }
 
 func (c *precheck) checkPage(q *pb.PrefixCheckRequest, budget int) (next *pb.PrefixCheckCursor, err error) {
-	if q.After != nil && !strings.HasPrefix(q.After.Name, q.Prefix) {
-		return nil, protocol.Errorf(protocol.InvalidArgument, "the cursor must be the `next` of the previous page")
-	}
-	if err := c.startOnOverlay(CommandOfPrecheck(q)); err != nil {
+	switch err := c.startOnOverlay(CommandOfPrecheck(q)); {
+	case protocol.KindOf(err) == protocol.Busy:
+		return nil, nil // Only the real start can end that, by aborting the uploads of a deleted bucket.
+	case err != nil:
 		return nil, err
+	case q.After != nil && !strings.HasPrefix(q.After.Name, c.job.Prefix):
+		return nil, protocol.Errorf(protocol.InvalidArgument, "the cursor must be the `next` of the previous page")
 	}
 	if err := c.openAccounts(q.After); err != nil {
 		return nil, err
@@ -75,7 +81,7 @@ func (c *precheck) checkPage(q *pb.PrefixCheckRequest, budget int) (next *pb.Pre
 	most := c.usageOf(cmp.Or(c.job.Copy.PastBucket, c.job.Bucket)).total()
 	mayExceed := c.ofBucket.findExcess(most) != nil || c.ofOwner.findExcess(most) != nil
 	mayDeny := c.job.DeniesSsec || c.job.RequiresSsec
-	if !mayExceed && !mayDeny && len(q.ToPrefix) <= len(q.Prefix) {
+	if !mayExceed && !mayDeny && len(c.job.Copy.ToPrefix) <= len(c.job.Prefix) {
 		return nil, nil
 	}
 	c.job.Cursor = q.After.GetName()
@@ -107,9 +113,12 @@ func (c *precheck) startOnOverlay(cmd *record.Command) error {
 		return err
 	}
 	var begun *record.Result
-	if past := cmd.GetCopyPast(); past != nil {
-		begun = c.copyPast(past)
-	} else {
+	switch {
+	case cmd.GetForkBucket() != nil:
+		begun = c.forkBucket(cmd.GetForkBucket())
+	case cmd.GetCopyPast() != nil:
+		begun = c.copyPast(cmd.GetCopyPast())
+	default:
 		begun = c.copyPrefix(cmd.GetCopyPrefix())
 	}
 	if begun.Kind != 0 {
@@ -201,9 +210,12 @@ func (c *precheck) guardPeaks() error {
 		if c.isAbsent(bucket) { // the quota has outlived it
 			verb = "create"
 		}
-		return protocol.Errorf(protocol.QuotaExceeded,
-			"the job needs %s%s more, but bucket %s has a quota of %s and uses %s, so nothing was changed; raise the quota with `ashlar bucket %s %s %s %d`",
-			l.show(peak), l.unit, bucket, l.show(quota), l.show(used), verb, bucket, l.flag, used+peak)
+		next := fmt.Sprintf("raise the quota with `ashlar bucket %s %s %s %d`", verb, bucket, l.flag, used+peak)
+		if c.job.Copy.Fork != nil {
+			next = "choose another name"
+		}
+		return protocol.Errorf(protocol.QuotaExceeded, "the job needs %s%s more, but bucket %s has a quota of %s and uses %s, so nothing was changed; %s",
+			l.show(peak), l.unit, bucket, l.show(quota), l.show(used), next)
 	}
 	if l := c.ofOwner.findExcess(c.ofOwner.peak); l != nil {
 		return protocol.Errorf(protocol.QuotaExceeded,

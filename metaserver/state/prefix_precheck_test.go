@@ -166,3 +166,27 @@ func TestPrecheckAndJobKeepToConditionsOnSSEC(t *testing.T) {
 		}
 	}
 }
+
+func TestPrecheckOfAForkOfThePast(t *testing.T) {
+	b := newOwnerQuotaTest(t, &pb.Limit{QuotaBytes: 13})
+	at := b.mustApply(createSnapshotCommand("docs", "then", nil)).GetSnapshot().Snapshot.At
+	q := &pb.PrefixCheckRequest{Fork: &pb.BucketForkRequest{Bucket: "docs", At: at, ToBucket: "fork", Owner: "eve"}}
+	if _, err := b.precheck(q, 10); protocol.KindOf(err) != protocol.QuotaExceeded {
+		t.Errorf("with a byte too few: %v", err)
+	}
+	b.setLimit(identities.OwnerLimit("eve"), &pb.Limit{QuotaBytes: 14})
+	if _, err := b.precheck(q, 10); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestPrecheckLeavesOldUploadsToTheStart(t *testing.T) {
+	b := newLimitTest(t, state.FeatureLevel)
+	b.apply(createBucketCommand("docs", &pb.BucketChange{}), sizedCommit("docs", "a", 1), countOwnersCommand(10))
+	b.mustApply(sizedCommit(protocol.GatewayBucket, multipartRecord("fork", "a", 1), 0))
+	q := &pb.PrefixCheckRequest{Fork: &pb.BucketForkRequest{Bucket: "docs", ToBucket: "fork"}}
+	b.refuses(protocol.Busy, state.CommandOfPrecheck(q))
+	if _, err := b.precheck(q, 10); err != nil {
+		t.Error(err)
+	}
+}

@@ -1394,7 +1394,9 @@ type PrefixCheckRequest struct {
 	At      *Version `protobuf:"bytes,6,opt,name=at,proto3" json:"at,omitempty"`
 	Restore *Restore `protobuf:"bytes,7,opt,name=restore,proto3" json:"restore,omitempty"`
 	// The `next` of the previous page.
-	After         *PrefixCheckCursor `protobuf:"bytes,8,opt,name=after,proto3" json:"after,omitempty"`
+	After *PrefixCheckCursor `protobuf:"bytes,8,opt,name=after,proto3" json:"after,omitempty"`
+	// Asks about the job of this fork instead. Of the other fields, only after is used.
+	Fork          *BucketForkRequest `protobuf:"bytes,9,opt,name=fork,proto3" json:"fork,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1481,6 +1483,13 @@ func (x *PrefixCheckRequest) GetRestore() *Restore {
 func (x *PrefixCheckRequest) GetAfter() *PrefixCheckCursor {
 	if x != nil {
 		return x.After
+	}
+	return nil
+}
+
+func (x *PrefixCheckRequest) GetFork() *BucketForkRequest {
+	if x != nil {
+		return x.Fork
 	}
 	return nil
 }
@@ -1652,7 +1661,7 @@ var File_wire_prefix_proto protoreflect.FileDescriptor
 const file_wire_prefix_proto_rawDesc = "" +
 	"\n" +
 	"\x11wire_prefix.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x10wire_quota.proto\x1a\x13wire_snapshot.proto\"j\n" +
+	"wire.proto\x1a\x11wire_bucket.proto\x1a\x10wire_quota.proto\x1a\x13wire_snapshot.proto\"j\n" +
 	"\x13DeletePrefixRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x16\n" +
@@ -1758,7 +1767,7 @@ const file_wire_prefix_proto_rawDesc = "" +
 	"\tUNCHANGED\x10\x00\x12\v\n" +
 	"\aRESTORE\x10\x01\x12\n" +
 	"\n" +
-	"\x06DELETE\x10\x02\"\x9a\x02\n" +
+	"\x06DELETE\x10\x02\"\xcc\x02\n" +
 	"\x12PrefixCheckRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x1b\n" +
@@ -1767,7 +1776,8 @@ const file_wire_prefix_proto_rawDesc = "" +
 	"\x05moves\x18\x05 \x01(\bR\x05moves\x12\"\n" +
 	"\x02at\x18\x06 \x01(\v2\x12.ashlar.v1.VersionR\x02at\x12,\n" +
 	"\arestore\x18\a \x01(\v2\x12.ashlar.v1.RestoreR\arestore\x122\n" +
-	"\x05after\x18\b \x01(\v2\x1c.ashlar.v1.PrefixCheckCursorR\x05after\"E\n" +
+	"\x05after\x18\b \x01(\v2\x1c.ashlar.v1.PrefixCheckCursorR\x05after\x120\n" +
+	"\x04fork\x18\t \x01(\v2\x1c.ashlar.v1.BucketForkRequestR\x04fork\"E\n" +
 	"\x11PrefixCheckAnswer\x120\n" +
 	"\x04next\x18\x01 \x01(\v2\x1c.ashlar.v1.PrefixCheckCursorR\x04next\"\x85\x01\n" +
 	"\x11PrefixCheckCursor\x12\x12\n" +
@@ -1819,7 +1829,8 @@ var file_wire_prefix_proto_goTypes = []any{
 	(*Call)(nil),                  // 23: ashlar.v1.Call
 	(*Version)(nil),               // 24: ashlar.v1.Version
 	(*Restore)(nil),               // 25: ashlar.v1.Restore
-	(*Amount)(nil),                // 26: ashlar.v1.Amount
+	(*BucketForkRequest)(nil),     // 26: ashlar.v1.BucketForkRequest
+	(*Amount)(nil),                // 27: ashlar.v1.Amount
 }
 var file_wire_prefix_proto_depIdxs = []int32{
 	23, // 0: ashlar.v1.DeletePrefixRequest.call:type_name -> ashlar.v1.Call
@@ -1850,16 +1861,17 @@ var file_wire_prefix_proto_depIdxs = []int32{
 	24, // 25: ashlar.v1.PrefixCheckRequest.at:type_name -> ashlar.v1.Version
 	25, // 26: ashlar.v1.PrefixCheckRequest.restore:type_name -> ashlar.v1.Restore
 	21, // 27: ashlar.v1.PrefixCheckRequest.after:type_name -> ashlar.v1.PrefixCheckCursor
-	21, // 28: ashlar.v1.PrefixCheckAnswer.next:type_name -> ashlar.v1.PrefixCheckCursor
-	22, // 29: ashlar.v1.PrefixCheckCursor.bucket:type_name -> ashlar.v1.UsageGrowth
-	22, // 30: ashlar.v1.PrefixCheckCursor.owner:type_name -> ashlar.v1.UsageGrowth
-	26, // 31: ashlar.v1.UsageGrowth.sum:type_name -> ashlar.v1.Amount
-	26, // 32: ashlar.v1.UsageGrowth.peak:type_name -> ashlar.v1.Amount
-	33, // [33:33] is the sub-list for method output_type
-	33, // [33:33] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	26, // 28: ashlar.v1.PrefixCheckRequest.fork:type_name -> ashlar.v1.BucketForkRequest
+	21, // 29: ashlar.v1.PrefixCheckAnswer.next:type_name -> ashlar.v1.PrefixCheckCursor
+	22, // 30: ashlar.v1.PrefixCheckCursor.bucket:type_name -> ashlar.v1.UsageGrowth
+	22, // 31: ashlar.v1.PrefixCheckCursor.owner:type_name -> ashlar.v1.UsageGrowth
+	27, // 32: ashlar.v1.UsageGrowth.sum:type_name -> ashlar.v1.Amount
+	27, // 33: ashlar.v1.UsageGrowth.peak:type_name -> ashlar.v1.Amount
+	34, // [34:34] is the sub-list for method output_type
+	34, // [34:34] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_wire_prefix_proto_init() }
@@ -1868,6 +1880,7 @@ func file_wire_prefix_proto_init() {
 		return
 	}
 	file_wire_proto_init()
+	file_wire_bucket_proto_init()
 	file_wire_quota_proto_init()
 	file_wire_snapshot_proto_init()
 	type x struct{}

@@ -57,7 +57,7 @@ func TestRestoreThatCannotFitIsRefused(t *testing.T) {
 	}
 	s.Post(address, "confirm", "docs").Expect(403, "nothing was changed")
 	s.expect("a", "now", "b", "now")
-	s.Get(s.url("/snapshots")).ExpectNo("before-")
+	s.Get(s.url("/snapshots")).ExpectNo("before-restore")
 
 	s.setQuota(22)
 	s.as("read,list,history:docs").Get(address).Expect(200, "2 to restore", "cannot start")
@@ -90,6 +90,6 @@ func TestRenameIntoAFolder(t *testing.T) {
 	t.Parallel()
 	s := openSite(t, "docs", client.BucketChange{})
 	s.put("inbox/invoice.pdf", "due")
-	s.Post(s.link(s.Get(s.url("", "prefix", "inbox/")), "/rename"), "to", "archive/").Expect(200, "Renamed to archive/invoice.pdf")
+	s.Post(s.link(s.Get(s.url("", "prefix", "inbox/")), "/rename"), "to", "archive/").Expect(200, "Renamed", "docs / archive /")
 	s.expect("archive/invoice.pdf", "due")
 }
