@@ -128,6 +128,7 @@ func (a *applier) deleteBucket(q *pb.BucketDeleteRequest) *record.Result {
 	} else {
 		dropDefaultCode(row)
 	}
+	a.dropWeakRedundancy(q.Bucket, row)
 	deleted := a.describeDeletedBucket(q.Bucket)
 	a.removeOld(q.Bucket, keyOldBucketSettings(q.Bucket), maxOldBucketSettings)
 	dropped := a.describeDropped(q.Bucket, nil)

@@ -90,6 +90,36 @@ func (a *applier) giveDefaultCode(bucket string, row *record.Bucket) (changed []
 // dropDefaultCode undoes giveDefaultCode or inheritStorage, so that the name of a deleted bucket needs no row.
 func dropDefaultCode(row *record.Bucket) {
 	if row.CodeByDefault || row.RedundancyInherited {
-		row.Redundancy, row.Code, row.CodeWrites, row.CodeByDefault, row.RedundancyInherited = 0, 0, false, false, false
+		copyRedundancy(row, &record.Bucket{})
+	}
+}
+
+func copyRedundancy(to, from *record.Bucket) {
+	to.Redundancy, to.Code, to.CodeWrites = from.Redundancy, from.Code, from.CodeWrites
+	to.CodeByDefault, to.RedundancyInherited = from.CodeByDefault, from.RedundancyInherited
+}
+
+// dropWeakRedundancy keeps the next bucket of a name, which anybody may create, from getting less protection than the
+// cluster's default.
+func (a *applier) dropWeakRedundancy(bucket string, row *record.Bucket) {
+	if !a.hasWeakRedundancy(row) {
+		return
+	}
+	copyRedundancy(row, &record.Bucket{})
+	if a.isConverting(bucket) {
+		a.beginConversion(bucket)
+	}
+}
+
+// hasWeakRedundancy is false below feature level 10. The cluster's own replication factor counts as weak, because the
+// cluster's may rise.
+func (a *applier) hasWeakRedundancy(row *record.Bucket) bool {
+	switch usual := a.cluster.Settings.GetRedundancy(); {
+	case a.level() < 10:
+		return false
+	case row.Code != 0:
+		return CopiesLike(protocol.Code(row.Code)) < usual
+	default:
+		return row.Redundancy != 0 && row.Redundancy <= usual
 	}
 }

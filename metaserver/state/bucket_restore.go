@@ -61,10 +61,15 @@ func (a *applier) guardReturn(bucket string) error {
 // multipart uploads, feed readers and cursors.
 func (a *applier) bringBucketBack(bucket string, d *record.DeletedBucket) {
 	name, row := a.bucketRow(bucket), d.Row
-	row.TrashKeepMs, row.Redundancy, row.Code, row.FormerTrashed = name.TrashKeepMs, name.Redundancy, name.Code, name.FormerTrashed
-	row.QuotaBytes, row.QuotaObjects, row.CodeWrites, row.CodeByDefault = name.QuotaBytes, name.QuotaObjects, name.CodeWrites, name.CodeByDefault
+	row.TrashKeepMs, row.FormerTrashed = name.TrashKeepMs, name.FormerTrashed
+	row.QuotaBytes, row.QuotaObjects = name.QuotaBytes, name.QuotaObjects
+	if wasDropped := askedByBucket(name) == 0 && a.hasWeakRedundancy(row); !wasDropped {
+		copyRedundancy(row, name)
+	} else if a.isConverting(bucket) {
+		a.beginConversion(bucket)
+	}
 	row.Adopted, row.Created, row.CreatedUnixMs = cmp.Or(row.Adopted, a.nextVersion()), a.nextVersion(), cmp.Or(row.CreatedUnixMs, a.nowUnixMs)
-	row.SettingKinds, row.Shows, row.WebsiteHistory, row.RedundancyInherited = 0, nil, nil, name.RedundancyInherited
+	row.SettingKinds, row.Shows, row.WebsiteHistory = 0, nil, nil
 	tenures := tenuresOf(d)
 	row.Returned = &record.Returned{Tenures: tenures[max(len(tenures)-maxTenures, 0):], LacksOldSettings: d.HadOldSettings}
 	a.markAccessChanged(row)
