@@ -72,12 +72,17 @@ func TestARestoreUndoesNoRevocation(t *testing.T) {
 		s.must(err)
 	}
 	s.backUp()
+	regular, _, err := s.meta.LastBackup(ctx)
+	s.must(err)
 	awaitBackup := func(err error) {
 		s.must(err)
 		wait.Until(t, "a backup of the change, and no further one", func() bool {
 			change, err := s.meta.BackupSetupChange()
 			return err == nil && change == ""
 		})
+		if last, _, err := s.meta.LastBackup(ctx); err != nil || last.Slot == regular.Slot {
+			t.Errorf("the backup from before the revocations was replaced, or %v", err)
+		}
 	}
 	awaitBackup(operator.RevokeKey(ctx, "revoked"))
 	rotated, err := operator.RotateKey(ctx, "rotated", 0)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/inventory"
+	"github.com/ashlar/ashlar/metaserver/api"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -16,9 +17,9 @@ const slotBlocksTimeout = 2 * time.Second
 // garbage collection resumes, it avoids overwriting the newest backup from before that restore, because the operator
 // may have restored an older file by mistake.
 func (k *keeper) chooseSlot(ctx context.Context, last int, generation uint32) (int, error) {
-	next := (last + 1) % protocol.BackupSlots
+	spared := k.spareRegular(last)
 	if generation <= 1 {
-		return next, nil
+		return nextSlot(last, spared), nil
 	}
 	c, err := k.openClient(ctx)
 	if err != nil {
@@ -27,10 +28,9 @@ func (k *keeper) chooseSlot(ctx context.Context, last int, generation uint32) (i
 	defer func() { _ = c.Close() }()
 	status, err := c.Status(ctx)
 	if err != nil || status.GetPausedClasses()&(1<<state.ClassDelete) == 0 {
-		return next, err
+		return nextSlot(last, spared), err
 	}
 	var newest protocol.Version
-	spared := -1
 	for _, n := range status.GetNodes() {
 		if !n.GetReachable() {
 			continue
@@ -45,10 +45,27 @@ func (k *keeper) chooseSlot(ctx context.Context, last int, generation uint32) (i
 			}
 		}
 	}
+	return nextSlot(last, spared), nil
+}
+
+func nextSlot(last, spared int) int {
+	next := (last + 1) % protocol.BackupSlots
 	if next == spared {
-		next = (next + 1) % protocol.BackupSlots
+		return (next + 1) % protocol.BackupSlots
 	}
-	return next, nil
+	return next
+}
+
+// spareRegular returns the slot that a backup for ended access must not take, or -1 for any other backup. Otherwise a
+// few revocations after an attack would replace every backup from before it.
+func (p *pace) spareRegular(last int) int {
+	if p.change != api.AccessEnded {
+		return -1
+	}
+	if !p.wasForAccess {
+		p.regularSlot = last
+	}
+	return p.regularSlot
 }
 
 // readSlotBlocks returns the blocks of the newest backup in a rotation slot, if they fit into one batch of a block list
