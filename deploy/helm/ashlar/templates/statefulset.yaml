@@ -32,11 +32,16 @@ spec:
       labels:
         {{- include "ashlar.labels" . | nindent 8 }}
       annotations:
-        {{- $existing := dict }}
-        {{- with .Values.secrets.existingSecret }}
-        {{- $existing = (lookup "v1" "Secret" $.Release.Namespace .).data }}
+        checksum/setup: {{ list .Values.setup .Values.secrets.accessKey | toYaml | sha256sum | quote }}
+        {{- /* A new secret restarts the pods. A hash of it would let everybody who sees a pod test guesses. */}}
+        {{- $secret := lookup "v1" "Secret" .Release.Namespace (include "ashlar.secret" .) }}
+        {{- $secretVersion := dig "spec" "template" "metadata" "annotations" "ashlar/secret-version" "" (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) }}
+        {{- if .Values.secrets.existingSecret }}
+        {{- $secretVersion = dig "metadata" "resourceVersion" "" $secret }}
+        {{- else if and $secret .Values.secrets.secretKey (ne (b64enc .Values.secrets.secretKey) (dig "data" "secret-key" "" $secret)) }}
+        {{- $secretVersion = print "revision " .Release.Revision }}
         {{- end }}
-        checksum/setup: {{ list .Values.setup .Values.secrets.accessKey .Values.secrets.secretKey $existing | toYaml | sha256sum | quote }}
+        ashlar/secret-version: {{ $secretVersion | quote }}
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: scratch
         {{- if .Values.rescueImage }}
         kubectl.kubernetes.io/default-container: ashlar
