@@ -129,6 +129,8 @@ type replicator struct {
 	turns, plans chan struct{}
 	throttle     throttle
 	surveyed     atomic.Pointer[Survey]
+	// checkedSecrets has, by id, the version of each of the source's keys whose secret was compared with the target's own.
+	checkedSecrets map[string]client.Version
 	// These are set once a cluster is known to require encryption at rest.
 	sourceEncrypts, targetEncrypts atomic.Bool
 }
@@ -136,6 +138,7 @@ type replicator struct {
 func newReplicator(cfg Config) *replicator {
 	r := &replicator{Config: cfg, turns: make(chan struct{}, maxBatches), plans: make(chan struct{}, maxBatches), throttle: newThrottle(cfg.BytesPerSecond)}
 	r.surveyed.Store(&Survey{})
+	r.checkedSecrets = map[string]client.Version{}
 	return r
 }
 
