@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -15,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/internal/minio/moving"
 )
 
 func testImportRepeated(t *testing.T, w *importWorld) {
@@ -169,4 +172,29 @@ func (m *importModel) listCurrent(w *world) map[string]string {
 		ids[e.Name] = w.check(e.Object, err).VersionID
 	}
 	return ids
+}
+
+func TestMoveHidesWhatIsBelowASkippedVersion(t *testing.T) {
+	tier.Need(t, tier.CI)
+	b := newMoveBed(t, func(b *moveBed) {
+		parts, err := filepath.Glob(filepath.Join(b.drive, "versioned", "a", "*", "part.1"))
+		b.succeed(err)
+		b.succeed(os.WriteFile(parts[0], make([]byte, 40_032), 0o600))
+	})
+	o, err := b.store.Object(t.Context(), "versioned", "a")
+	b.succeed(err)
+	for _, v := range o.Versions[2:] { // The damaged version becomes current.
+		b.must(204, "DELETE", "/versioned/a?versionId="+v.ID, "")
+	}
+	for pass, skips := range []bool{false, true, true} {
+		b.succeed(s3.Import{Client: b.c, Move: b.move, SkipFailed: skips}.Run(t.Context(), s3.ImportPlace{Bucket: "versioned"}))
+		if got, want := b.countCopies("/versioned/a"), min(pass+1, 2); got != want {
+			t.Fatalf("pass %d leaves %d versions, not %d", pass, got, want)
+		}
+	}
+	b.succeed(b.move.Keep(t.Context(), "versioned", "a"))
+	b.succeed(b.move.Pass(t.Context(), moving.Position{Bucket: "versioned", Name: "deleted"}))
+	b.succeed(b.move.Finish(t.Context(), "versioned"))
+	b.must(404, "GET", "/versioned/a", "")
+	b.must(200, "GET", "/versioned/a?versionId=null", "")
 }
