@@ -264,6 +264,32 @@ func TestRestoreSparesAVersionThatAClientMadeCurrent(t *testing.T) {
 	}
 }
 
+func TestRestoreRefusesOldVersionsUntilItHasPassed(t *testing.T) {
+	l := newLifeTest(t, 10, ofAlice(versioningEnabled))
+	for _, name := range []string{"a", "b"} {
+		l.Put(name, "deleted")
+		l.Put(name, "restored")
+	}
+	at := l.Version()
+	l.wipe(newestFirst)
+	job := l.mustApply(restoreDocsCommand("", at)).Version
+	deleteNewest := func(name string) *record.Command {
+		return deleteVersionsCommand("docs", &pb.DeleteItem{Name: name, VersionId: state.VersionID(l.versionsOf(name)[0].Object)})
+	}
+	l.refuses(protocol.Busy, &record.Command{Body: &record.Command_Undelete{Undelete: &pb.UndeleteRequest{Bucket: "docs", Name: "a", KeepId: true}}})
+	l.Put("b", "newer")
+	l.refuses(protocol.Busy, deleteNewest("b"))
+
+	l.mustApply(&record.Command{Body: &record.Command_CopyPrefixStep{CopyPrefixStep: &record.CopyPrefixStep{Job: job, Count: 1}}})
+	l.mustApply(deleteNewest("a"))
+	l.refuses(protocol.Busy, deleteNewest("b"))
+	l.finishRestore(job, protocol.MaxPrefixStep)
+	l.mustApply(deleteNewest("b"))
+	if a, b := l.lookup("a", "").GetContentType(), l.lookup("b", "").GetContentType(); a != "deleted" || b != "restored" {
+		t.Errorf("a is %q, and b is %q", a, b)
+	}
+}
+
 func (l lifeTest) versionsOf(name string) []*state.Stored {
 	return slices.DeleteFunc(l.versions(), func(v *state.Stored) bool { return v.Name != name })
 }

@@ -104,6 +104,9 @@ func (a *applier) importDelete(q *pb.ImportRequest) (overruled *Stored, err erro
 		a.auditImportedDelete(q.Bucket, a.removeObject(q.Bucket, q.Name, v.Object, pb.TrashCause_TRASH_CAUSE_DELETED))
 		return overruled, nil
 	}
+	if err := a.guardRestoringName(q.Bucket, q.Name); err != nil {
+		return nil, err
+	}
 	return overruled, a.removeVersion(v, release{cause: pb.TrashCause_TRASH_CAUSE_VERSION})
 }
 

@@ -46,6 +46,12 @@ func (a *applier) deleteObjects(q *pb.DeleteRequest) *record.Result {
 		if err := a.guardOldWrite(q.Bucket, item.Name); err != nil {
 			return a.refuseWith(err)
 		}
+		if item.VersionId == "" {
+			continue
+		}
+		if err := a.guardRestoringName(q.Bucket, item.Name); err != nil {
+			return a.refuseWith(err)
+		}
 	}
 	versioning := a.versioningOf(q.Bucket)
 	if !a.hasRoomToDelete(q, a.rowsOfCostlyEnd(q.Bucket, versioning)) {

@@ -119,6 +119,8 @@ func (a *applier) guardKeptID(q *pb.UndeleteRequest, object *record.Object, dele
 	case a.findVersion(q.Bucket, q.Name, VersionID(object)) != nil:
 		return protocol.Errorf(protocol.PreconditionFailed, "%s has another version with the id %s; bring the object back as a new version",
 			protocol.Quote(q.Name), VersionID(object))
+	default:
+		return a.guardRestoringName(q.Bucket, q.Name)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"slices"
+	"strings"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -160,9 +161,30 @@ func (s *copyStep) returnVersion(n named, r returning, isVersioned bool) {
 	}
 }
 
-// isReturned reports whether the job has made o, which may be nil, the current object again. A client can make an old
-// version current too, by undeleting it with its id or by deleting a newer one. If a name takes several steps, no row
-// says which of the two it was, and the version counts as the job's.
+// guardRestoringName refuses to delete or undelete a version by its id until the restore of its deleted bucket has finished
+// that name. Either can make an old version current, which the versions that the job puts back would displace.
+func (a *applier) guardRestoringName(bucket, name string) error {
+	if a.level() < 10 || a.peekBucketRow(bucket).Returned == nil {
+		return nil
+	}
+	jobs, err := PrefixJobs(a, false)
+	a.noteError(err)
+	for _, j := range jobs {
+		if j.Bucket != bucket || j.Copy.GetBucketReturn() == nil || !strings.HasPrefix(name, j.Prefix) {
+			continue
+		}
+		id := VersionFromPB(j.Upto)
+		if j.Cursor < name || a.load(keyPendingCopy(id, name), &record.PendingCopy{}) {
+			return protocol.Errorf(protocol.Busy,
+				"the versions of %s cannot be deleted or undeleted by id while the job %s restores bucket %s; try again when it has ended",
+				protocol.Quote(name), protocol.PrefixJobID(protocol.JobRestore, id), bucket)
+		}
+	}
+	return nil
+}
+
+// isReturned reports whether the job has made o, which may be nil, the current object again. Below feature level 10, which
+// has guardRestoringName, a client's old version counts as the job's if its name takes several steps.
 func (s *copyStep) isReturned(o *record.Object) bool {
 	if o == nil || s.job.Copy.BucketReturn == nil {
 		return false
