@@ -54,6 +54,8 @@ type Import struct {
 	SkipFailed bool
 	// AllowUnencrypted imports what the source encrypts at rest, although this cluster does not require encryption.
 	AllowUnencrypted bool
+	// AcceptWiderAccess imports the objects of a bucket although its policy has a Deny and cannot be imported.
+	AcceptWiderAccess bool
 	// Quick compares only the listings. It misses changes to the tags and locks of versions that are already imported.
 	Quick bool
 	// DryRun changes nothing. It counts what a real run would do, and reports what it could not import.
@@ -258,6 +260,9 @@ type bucketImport struct {
 	locks, hasACLs bool
 	// lacksBlock means that the source bucket's public access block could not be imported.
 	lacksBlock bool
+	// hasDeny means that the source bucket's policy has a Deny for signed requests, and lacksPolicy that it could not be
+	// imported.
+	hasDeny, lacksPolicy bool
 	// before is the destination bucket as it was when the run began.
 	before client.Bucket
 	// cursor is the version of the metadata record (a cursor) that persists memory between import runs.
@@ -318,6 +323,9 @@ func (b *bucketImport) run(ctx context.Context) error {
 	}
 	if b.OnlySettings {
 		return b.bringSettings(ctx, settings, true)
+	}
+	if err := b.checkDeny(ctx); err != nil {
+		return err
 	}
 	if err := b.bringObjects(ctx); err != nil {
 		return err

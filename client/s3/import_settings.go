@@ -119,6 +119,7 @@ func (b *bucketImport) readSettings(ctx context.Context) (settings []importedSet
 		case err != nil:
 			b.fail(remote.Version{}, "its %s: not imported: %s", p.Name, explainImport(err))
 			b.lacksBlock = b.lacksBlock || p == carry.PublicAccessBlock
+			b.lacksPolicy = b.lacksPolicy || p == carry.Policy
 		case told:
 			b.hasACLs = b.hasACLs && (p != carry.Ownership || string(s.value) != protocol.BucketOwnerEnforced)
 			settings = append(settings, s)
@@ -258,6 +259,8 @@ func (s bucketSetting[T]) convert(b *bucketImport, text []byte) ([]byte, error) 
 }
 
 func (b *bucketImport) convertPolicy(text []byte) (_ []byte, err error) {
+	// The text may not parse. MinIO applies a Deny only to anonymous requests, which a bucket without a policy refuses too.
+	b.hasDeny = bytes.Contains(text, []byte(`"Deny"`)) && !b.store.IsMinIO()
 	if b.store.IsMinIO() {
 		var limitsDeny bool
 		if text, limitsDeny, err = miniopolicy.ImportBucketPolicy(text); err != nil {
@@ -277,6 +280,18 @@ func (b *bucketImport) convertPolicy(text []byte) (_ []byte, err error) {
 		}
 	}
 	return text, err
+}
+
+// checkDeny refuses to copy objects that a Deny protects at the source into a bucket that has no policy.
+func (b *bucketImport) checkDeny(ctx context.Context) error {
+	if !b.hasDeny || !b.lacksPolicy || b.AcceptWiderAccess || b.Verify {
+		return nil
+	}
+	if own, err := b.readOwnSetting(ctx, carry.Policy); err != nil || len(own) > 0 {
+		return err
+	}
+	return protocol.Errorf(protocol.Conflict, "its policy has a Deny and is not imported, so the objects would be more open here; "+
+		"run `ashlar bucket set %s --policy FILE` and import again, or import with --accept-wider-access", b.place.Into)
 }
 
 // convertLifecycle converts the source's lifecycle rules, dropping transitions and rules that it cannot parse. So fewer
@@ -428,6 +443,7 @@ func (b *bucketImport) bringSettings(ctx context.Context, settings []importedSet
 			return err
 		} else if err != nil {
 			b.fail(remote.Version{}, "its %s: not imported: %s", s.Name, explainImport(err))
+			b.lacksPolicy = b.lacksPolicy || s.BucketProperty == carry.Policy
 		}
 	}
 	if !b.writes() {

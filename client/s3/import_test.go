@@ -42,6 +42,7 @@ func TestImport(t *testing.T) {
 	from.run(map[string]func(*testing.T, *world){
 		"Everything": with(testImportEverything), "Conflicts": with(testImportConflicts), "Faults": with(testImportFaults),
 		"FailedVersion": with(testImportFailedVersion), "ShortListing": with(testImportShortListing), "Rules": with(testImportRules), "Stopped": with(testImportStopped),
+		"Deny":        with(testImportNeedsItsDeny),
 		"PolicyOrder": with(testImportPolicyOrder), "Notifications": with(testImportNotifications), "PartTable": with(testImportPartTable),
 		"TwoSources": with(testImportTwoSources), "OddHeaders": with(testImportOddHeaders), "Refusals": with(testImportRefusals),
 		"BlindListing": with(testImportBlindListing), "Unlisted": with(testImportUnlisted), "WrongOrder": with(testImportWrongOrder), "Quota": with(testImportQuota),
@@ -341,6 +342,29 @@ func testImportPolicyOrder(_ *testing.T, w *importWorld) {
 	w.run(s3.Import{Verify: true}, s3.ImportProgress{})
 	deny(`"s3:DeleteObject"`)
 	w.run(s3.Import{Verify: true}, s3.ImportProgress{}, "policy: differs from the source")
+}
+
+func testImportNeedsItsDeny(t *testing.T, w *importWorld) {
+	w.put("secret", "content")
+	deny := func(at *world, bucket string) {
+		at.must(204, "PUT", "/"+bucket+"?policy",
+			`{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:DeleteObject","Resource":"arn:aws:s3:::`+bucket+`/*"}]}`)
+	}
+	expect := func(m s3.Import, into string, status int) {
+		t.Helper()
+		var problems []s3.ImportProblem
+		m.Problem = func(p s3.ImportProblem) { problems = append(problems, p) }
+		err := w.connect(m).Run(t.Context(), s3.ImportPlace{Bucket: w.bucket, Into: into})
+		if isRefused := strings.Contains(fmt.Sprint(err, problems), "--accept-wider-access"); isRefused != (status == 404) {
+			t.Errorf("into %s: %v, %+v", into, err, problems)
+		}
+		w.to.must(status, "GET", "/"+into+"/secret", "")
+	}
+	deny(w.from, w.bucket)
+	expect(s3.Import{}, "renamed", 404) // The policy names the old bucket.
+	deny(w.to, "renamed")
+	expect(s3.Import{}, "renamed", 200)
+	expect(s3.Import{AcceptWiderAccess: true}, "accepted", 200)
 }
 
 func testImportNotifications(t *testing.T, w *importWorld) {

@@ -102,6 +102,7 @@ func ImportCommand(a *app.App) *cobra.Command {
 			cmdutil.UseAllDisks(a)
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 				m.Client, m.BytesPerSecond = c, f.source.BytesPerSecond
+				m.AcceptWiderAccess = f.acceptWiderAccess
 				return runImport(cmd.Context(), a, m, places)
 			})
 		},
@@ -125,7 +126,7 @@ func ImportCommand(a *app.App) *cobra.Command {
 	flags.BoolVar(&m.SkipFailed, "ignore-failed", false, "copy newer versions although an older one has failed; it cannot be added later")
 	flags.BoolVar(&m.AllowUnencrypted, "allow-unencrypted", false, "import what the source encrypts at rest, although this cluster does not require encryption")
 	flags.StringVar(&f.identities, "identities", "", "import users and policies from this `file` or folder, the export of a MinIO; - is standard input")
-	flags.BoolVar(&f.acceptWiderAccess, "accept-wider-access", false, "with --identities, drives or an export, accept rights that may allow more here than at the source")
+	flags.BoolVar(&f.acceptWiderAccess, "accept-wider-access", false, "accept rights that may allow more here than at the source")
 	flags.StringVar(&f.rootUser, "root-user", "", "with --identities or drives, the `name` of MinIO's root user, whose service accounts are then imported too")
 	flags.BoolVar(&f.forget, "forget", false, "only remove the record of import sources from the named buckets")
 	return cmd

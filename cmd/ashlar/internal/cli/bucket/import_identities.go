@@ -34,14 +34,12 @@ func countImportArguments(cmd *cobra.Command, args []string) error {
 func checkKindOfImport(cmd *cobra.Command, args []string) (err error) {
 	if !cmd.Flags().Changed("identities") {
 		ofExport := !cmd.Flags().Changed("forget") && isExport(args[0])
-		for _, flag := range []string{"root-user", "accept-wider-access", "at", "match", "keys", "all-keys", "accept-old-keys", "age-identity"} {
+		for _, flag := range []string{"root-user", "at", "match", "keys", "all-keys", "accept-old-keys", "age-identity"} {
 			switch {
 			case !cmd.Flags().Changed(flag):
 			case flag == "root-user":
 				return protocol.Errorf(protocol.InvalidArgument, "--%s requires --identities FILE, or MinIO's drives", flag)
 			case ofExport:
-			case flag == "accept-wider-access":
-				return protocol.Errorf(protocol.InvalidArgument, "--%s requires --identities FILE, or an export", flag)
 			default:
 				return protocol.Errorf(protocol.InvalidArgument, "--%s requires an export: a folder, or a URL with its bucket", flag)
 			}
