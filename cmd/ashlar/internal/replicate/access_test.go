@@ -8,6 +8,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/backup/carry"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -20,6 +21,7 @@ func TestCopyIsNoMoreOpenThanItsSource(t *testing.T) {
 	s.with("deny", plain, testDenyAppliesAtOnce)
 	s.with("hidden policy", plain, testHiddenPolicyClosesTheCopy)
 	s.with("made first", finance, testBucketOfAnotherTenantIsRefused)
+	s.with("own objects", finance, testOwnObjectsAreNotHandedOver)
 	s.with("failed back", plain, testRemovedAllowEndsAfterFailback)
 	s.with("name taken", plain, testDefaultOwnersCopyIsNotHandedOver)
 }
@@ -30,7 +32,7 @@ func (s *sites) newTargetKey(owner string) string {
 
 func testOwnerFollows(s *sites) {
 	cfg, keys := Config{Source: s.source}, map[string]string{}
-	for _, owner := range []string{"default", "finance", "web"} {
+	for _, owner := range []string{protocol.DefaultOwner, "finance", "web"} {
 		keys[owner] = s.newTargetKey(owner)
 	}
 	expectOnly := func(want string) {
@@ -43,12 +45,12 @@ func testOwnerFollows(s *sites) {
 	}
 	s.must((&bucket{replicator: &replicator{Config: s.config(cfg)}, name: s.bucket}).createTarget(s.Context(), client.BucketChange{}))
 	expectOnly("finance")
-	for _, owner := range []string{"web", "default", "finance"} {
+	for _, owner := range []string{"web", protocol.DefaultOwner, "finance"} {
 		s.set(s.source, client.BucketChange{Owner: &owner})
 		s.replicate(cfg)
 		expectOnly(owner)
 	}
-	s.set(s.target, client.BucketChange{Owner: new("default")}) // as release 0.9 has left its copies
+	s.set(s.target, client.BucketChange{Owner: new(protocol.DefaultOwner)}) // as release 0.9 has left its copies
 	s.replicate(cfg)
 	expectOnly("finance")
 }
@@ -88,6 +90,17 @@ func testBucketOfAnotherTenantIsRefused(s *sites) {
 	if r := s.try(Config{Source: s.source, Filter: s.filter("made-f*", "")}); !strings.Contains(r.Error, "has another owner here") || r.Versions > 0 {
 		s.Errorf("%+v", r)
 	}
+	s.replicate(Config{Source: s.source})
+	s.expect(s.target, "a", "of finance")
+}
+
+func testOwnObjectsAreNotHandedOver(s *sites) {
+	s.put(s.source, "a", "of finance")
+	s.put(s.target, "own", "of the target")
+	if r := s.try(Config{Source: s.source}); !strings.Contains(r.Error, "--owner finance") || s.mayRead(s.target, s.newTargetKey("finance"), "own") {
+		s.Errorf("%+v", r)
+	}
+	s.set(s.target, client.BucketChange{Owner: new("finance")})
 	s.replicate(Config{Source: s.source})
 	s.expect(s.target, "a", "of finance")
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/internal/security/identities"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -18,7 +19,7 @@ func TestPromotionAboveQuota(t *testing.T) {
 	startSites(t).with("above quota", client.BucketChange{Owner: new("finance")}, func(s *sites) {
 		s.put(s.source, "a", "more than the quota")
 		s.runWithKeys(Config{Source: s.withKey(&pb.KeyCreateRequest{Grants: grants(access.Replicate, access.Secrets)})})
-		s.set(s.target, client.BucketChange{Owner: new("default")}) // as release 0.9 has left its copies
+		s.set(s.target, client.BucketChange{Owner: new(protocol.DefaultOwner)}) // as release 0.9 has left its copies
 		promote := func(quota uint64) (failed []LeftOut, owner string) {
 			_, _, err := admin.New(s.target).SetLimit(s.Context(), identities.OwnerLimit("finance"), func(l *pb.Limit) { l.QuotaBytes = quota })
 			s.must(err)

@@ -432,7 +432,7 @@ func testOtherOwners(s *sites) {
 		s.Errorf("%+v", r)
 	}
 	before := s.settings(s.target).Owner
-	if s.promote(s.target); before == "finance" || s.settings(s.target).Owner != "finance" {
+	if s.promote(s.target); before != "finance" || s.settings(s.target).Owner != "finance" {
 		s.Errorf("the owner was %q, and is %q", before, s.settings(s.target).Owner)
 	}
 }
