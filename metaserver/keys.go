@@ -32,12 +32,19 @@ func (s *Server) learnRevoked(ctx context.Context) {
 // maintainKeysEvery is the pause between two passes of maintainKeys.
 const maintainKeysEvery = time.Minute
 
-// maintainKeys writes the last use of keys to the log, and removes the keys of gateways that are gone. It does so while
-// this server leads, until ctx ends.
+// maintainKeys writes the last use of keys to the log, binds old keys, and removes the keys of gateways that are gone. It
+// does so while this server leads, until ctx ends.
 func (s *Server) maintainKeys(ctx context.Context) {
+	areBound := false
 	for sleep.For(ctx, maintainKeysEvery) {
 		if !s.IsLeader() {
 			continue
+		}
+		if !areBound {
+			var err error
+			if areBound, err = s.api.BindOldKeys(ctx); err != nil && ctx.Err() == nil {
+				s.cfg.Logger.Info("some keys were not bound to the owners of their buckets; will try again", "error", err)
+			}
 		}
 		if err := s.api.NoteKeyUses(ctx); err != nil && ctx.Err() == nil {
 			s.cfg.Logger.Info("the last use of some keys was not noted", "error", err)

@@ -19,6 +19,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/integration/inorder"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -57,7 +58,7 @@ func (g *granted) newKeyWithPolicy(owner, policy string, allow ...string) s3.One
 	for _, text := range allow {
 		grant, err := access.ParseGrant(text)
 		g.noError(err)
-		q.Grants = append(q.Grants, &pb.Grant{Verbs: uint32(grant.Verbs), Bucket: grant.Bucket, Prefix: grant.Prefix})
+		q.Grants = append(q.Grants, identities.GrantToPB(grant))
 	}
 	ans, err := admin.New(g.c).CreateKey(g.t.Context(), q)
 	g.noError(err)

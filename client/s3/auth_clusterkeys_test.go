@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/embedded"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -85,7 +86,7 @@ func TestClusterKeys(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			q.Grants = append(q.Grants, &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix})
+			q.Grants = append(q.Grants, identities.GrantToPB(g))
 		}
 		ans, err := ops.CreateKey(t.Context(), q)
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/internal/cluster/readproof"
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -240,7 +241,7 @@ func addBounded[K comparable, V any](m map[K]V, key K, value V) {
 
 func grantsFromWire(wire []*pb.Grant) (grants access.Grants) {
 	for _, g := range wire {
-		grants = append(grants, access.Grant{Verbs: access.Verbs(g.GetVerbs()), Bucket: g.GetBucket(), Prefix: g.GetPrefix()})
+		grants = append(grants, identities.GrantFromPB(g))
 	}
 	return grants
 }

@@ -87,7 +87,7 @@ func (w *world) parseGrants(texts ...string) (grants []*pb.Grant) {
 	for _, text := range texts {
 		g, err := access.ParseGrant(text)
 		w.must(err)
-		grants = append(grants, &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix})
+		grants = append(grants, identities.GrantToPB(g))
 	}
 	return grants
 }

@@ -24,8 +24,8 @@ import (
 func (c *cluster) setUp(t *testing.T, bucket string, one Case) map[string]*client.Client {
 	t.Helper()
 	w := &World{Case: one, Bucket: bucket, Secrets: map[string]access.Key{}, Versions: map[string]string{}}
-	w.addKeys(t, admin.New(c.operator))
 	w.addBucket(t, c.operator)
+	w.addKeys(t, admin.New(c.operator))
 	clients := map[string]*client.Client{}
 	for name, key := range w.Secrets {
 		clients[name] = c.open(t, key)

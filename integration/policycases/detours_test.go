@@ -173,7 +173,9 @@ func (c *cluster) testGatewayBucket(t *testing.T) {
 	ctx := t.Context()
 	clients := c.setUp(t, "closed", Case{
 		Keys: []Key{
-			own, guest,
+			{Name: "own", Allow: "all:* all:ashlar.s3"},
+			guest,
+			{Name: "starred", Allow: "all:*"},
 			{Name: "wide", Policy: policy(allow(noPrincipal, "s3:*", "*"))},
 			{Name: "gateway", Allow: "gateway"},
 			{Name: "historian", Allow: "gateway all,history:*"},
@@ -217,6 +219,9 @@ func (c *cluster) testGatewayBucket(t *testing.T) {
 			t.Errorf("a key lists the record of a setup with %v: %v", o.UserMetadata, err)
 		}
 	}
+	var listing pb.ListAnswer
+	wantKind(t, "a wildcard lists the uploads of all owners",
+		clients["starred"].Ask(ctx, protocol.PathList, &pb.ListRequest{Bucket: protocol.GatewayBucket}, &listing), protocol.Unauthorized)
 	must(t, errorOf(c.operator.Put(ctx, protocol.GatewayBucket, "bucket/old", strings.NewReader(""))))
 	const refused = protocol.Unauthorized
 	for _, one := range []struct {

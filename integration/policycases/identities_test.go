@@ -21,7 +21,7 @@ func parseGrants(t *testing.T, texts string) (grants []*pb.Grant) {
 	for text := range strings.FieldsSeq(texts) {
 		g, err := access.ParseGrant(text)
 		must(t, err)
-		grants = append(grants, &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix})
+		grants = append(grants, identities.GrantToPB(g))
 	}
 	return grants
 }

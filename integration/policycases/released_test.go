@@ -110,7 +110,7 @@ func (c *cluster) testBypass(t *testing.T) {
 // testAdoption: only an operator can plant an old setting, and no adoption stores one that release 0.2 did not have.
 func (c *cluster) testAdoption(t *testing.T) {
 	ctx := t.Context()
-	app := c.setUp(t, "adopter", Case{Keys: []Key{own}})["own"]
+	app := c.setUp(t, "adopter", Case{Keys: []Key{{Name: "own", Allow: "all:* all:ashlar.s3"}}})["own"]
 	const planted = "setting/planted/bucket/policy"
 	text := policy(allow(everybody, "s3:*", "planted/*"))
 	must(t, errorOf(app.Put(ctx, "planted", "a", strings.NewReader(Content))))

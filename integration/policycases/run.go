@@ -10,6 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -96,8 +97,8 @@ func Run(t *testing.T, operator *client.Client, send func(*testing.T, *World, St
 	for i, c := range Cases {
 		t.Run(c.Name, func(t *testing.T) {
 			w := &World{Case: c, Bucket: fmt.Sprintf("case-%d", i), Secrets: map[string]access.Key{}, Versions: map[string]string{}}
-			w.addKeys(t, admin.New(operator))
 			w.addBucket(t, operator)
+			w.addKeys(t, admin.New(operator))
 			for n, s := range c.Steps {
 				s.Policy = w.fill(s.Policy)
 				if got := send(t, w, s); got != s.Want {
@@ -119,7 +120,7 @@ func (w *World) addKeys(t *testing.T, operator *admin.Client) {
 		for text := range strings.FieldsSeq(w.fill(k.Allow)) {
 			g, err := access.ParseGrant(text)
 			must(t, err)
-			q.Grants = append(q.Grants, &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix})
+			q.Grants = append(q.Grants, identities.GrantToPB(g))
 		}
 		_, err := operator.ImportKey(t.Context(), q)
 		must(t, err)

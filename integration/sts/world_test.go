@@ -120,7 +120,7 @@ func (w *world) grants(allow ...string) (grants []*pb.Grant) {
 	for _, text := range allow {
 		g, err := access.ParseGrant(text)
 		w.noError(err)
-		grants = append(grants, &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix})
+		grants = append(grants, identities.GrantToPB(g))
 	}
 	return grants
 }

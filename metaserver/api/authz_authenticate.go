@@ -121,6 +121,9 @@ func checkKeyKept(ctx context.Context, r state.Reader) error {
 	return state.CheckKeyKept(cluster, checked)
 }
 
+// BindOldKeys is [keys.Verbs.BindOld].
+func (a *API) BindOldKeys(ctx context.Context) (isDone bool, err error) { return a.keys.BindOld(ctx) }
+
 // NoteKeyUses records in the Raft log when access keys were last used. It works only on the leader.
 func (a *API) NoteKeyUses(ctx context.Context) error { return a.keys.NoteUses(ctx) }
 

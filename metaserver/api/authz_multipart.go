@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/access"
 )
 
-// Multipart uploads are stored in protocol.GatewayBucket, which a key with a wildcard grant can reach. This file keeps
+// Multipart uploads are stored in protocol.GatewayBucket, which a key can reach by a grant that names it. This file keeps
 // such a key from bypassing the access rules of an upload's target bucket. The key may still list all uploads, because a
 // gateway that runs under it deletes the parts whose upload record it does not see.
 

@@ -10,9 +10,9 @@ import (
 	"github.com/ashlar/ashlar/protocol/access"
 )
 
-// A wildcard grant reaches protocol.GatewayBucket, so that a gateway can run under such a key. The cluster also keeps
+// A grant can name protocol.GatewayBucket, so that a gateway can run under such a key. The cluster also keeps
 // records there, which decide what `ashlar doctor` reports and what a move from MinIO serves. Only their authors may change
-// them. The records of exports and of leading slashes are not listed, because keys with wildcard grants write those.
+// them. The records of exports and of leading slashes are not listed, because such keys write those.
 var recordKinds = []struct {
 	prefix string
 	// isOfGateways admits gateways as well as operators.

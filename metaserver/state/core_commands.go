@@ -380,6 +380,7 @@ var commands = []command{
 	&kind[pb.FindingHistory]{
 		name: "note-findings", level: 8, body: (*record.Command).GetNoteFindings, validate: validateNoteFindings, apply: (*applier).noteFindings,
 	},
+	&kind[record.BindKey]{name: "bind-key", level: 10, body: (*record.Command).GetBindKey, validate: validateBindKey, apply: (*applier).bindKey},
 	&kind[record.SetKey]{name: "set-key", level: 4, body: (*record.Command).GetSetKey, validate: validateSetKey, apply: (*applier).setKey},
 
 	// Users, groups, roles, named policies and providers.

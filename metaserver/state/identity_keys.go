@@ -3,7 +3,6 @@ package state
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -98,16 +97,15 @@ func (a *applier) removeExpiredKeys(k *record.Key) {
 	}
 }
 
-// hasPlainKeyLike reports whether an access key without a user has the id begun+rest, ignoring case in rest. It
-// recurses one letter at a time, and follows only the case variants that are a prefix of an existing id.
-func (a *applier) hasPlainKeyLike(begun, rest string) bool {
-	if rest == "" {
+// hasPlainKeyLike reports whether an access key without a user has this id, ignoring case.
+func (a *applier) hasPlainKeyLike(id string) bool {
+	found, err := hasKeyLike(a, keyClientKey(""), id, func(value []byte) bool {
 		key := &record.Key{}
-		return a.load(keyClientKey(begun), key) && key.UserId == ""
-	}
-	return slices.ContainsFunc(slices.Compact([]string{strings.ToUpper(rest[:1]), strings.ToLower(rest[:1])}), func(letter string) bool {
-		return a.hasRows(keyClientKey(begun+letter)) && a.hasPlainKeyLike(begun+letter, rest[1:])
+		a.noteError(key.UnmarshalVT(value))
+		return key.UserId == ""
 	})
+	a.noteError(err)
+	return found
 }
 
 func (a *applier) keyIDsOfUser(user string) (ids []string) {

@@ -43,6 +43,12 @@ func WasNameUsed(r Reader, x *pb.Identity) (bool, error) {
 	return hasKeyLike(r, keyRevokedKey(""), x.Name, func([]byte) bool { return true })
 }
 
+// IsNameReserved reports whether the name of x is that of a former user or role, which a policy has admitted.
+func IsNameReserved(r Reader, x *pb.Identity) (bool, error) {
+	_, found, err := r.Get(keyOfReservedName(x))
+	return found, err
+}
+
 // hasKeyLike reports whether a row that satisfies is has the key begun+rest, ignoring case in rest. It recurses one
 // letter at a time, and follows only the case variants that are a prefix of an existing key.
 func hasKeyLike(r Reader, begun []byte, rest string, is func(value []byte) bool) (bool, error) {

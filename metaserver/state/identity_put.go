@@ -82,7 +82,7 @@ func (a *applier) draftIdentity(q *record.PutIdentity, old Identity) (Identity, 
 		next.Tags = append(next.Tags, &pb.Meta{Key: t.Key, Value: t.Value})
 	}
 	for _, g := range x.Grants {
-		next.Grants = append(next.Grants, &pb.Grant{Verbs: g.Verbs, Bucket: g.Bucket, Prefix: g.Prefix})
+		next.Grants = append(next.Grants, identities.GrantToPB(identities.GrantFromPB(g)))
 	}
 	for _, p := range x.InlinePolicies {
 		next.InlinePolicies = append(next.InlinePolicies, &pb.InlinePolicy{Name: p.Name, Document: p.Document})
@@ -211,7 +211,7 @@ func (a *applier) guardIdentityName(x *pb.Identity) error {
 		return protocol.Errorf(protocol.PreconditionFailed, "there is a %s already", identities.Title(a.loadIdentity(other).Identity))
 	case x.Kind == identities.Policy && findBuiltinPolicy(x.Name) != "":
 		return protocol.Errorf(protocol.PreconditionFailed, "the policy %s is built in; choose another name", findBuiltinPolicy(x.Name))
-	case x.Kind == identities.User && a.hasPlainKeyLike("", x.Name): // their ARN or aws:username would be the same
+	case x.Kind == identities.User && a.hasPlainKeyLike(x.Name): // their ARN or aws:username would be the same
 		return protocol.Errorf(protocol.PreconditionFailed,
 			"a key without a user has an id like %s, and policies could not tell the two apart; choose another name", protocol.Quote(x.Name))
 	}

@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -42,6 +43,7 @@ type keyRights interface {
 	GetOwner() string
 	GetPolicy() string
 	GetUserId() string
+	GetBindings() *pb.Bindings
 }
 
 func validateKeyRights(k keyRights, keepMs uint64) error {
@@ -66,7 +68,7 @@ func validateKeyRights(k keyRights, keepMs uint64) error {
 			return err
 		}
 	}
-	return validateKeyTime(keepMs)
+	return cmp.Or(validateBindings(k.GetBindings()), validateKeyTime(keepMs))
 }
 
 func validatePutKey(q *record.PutKey) error {
@@ -107,7 +109,7 @@ func validateNoteKeyUses(q *record.NoteKeyUses) error {
 func GrantsFromPB(list []*pb.Grant) access.Grants {
 	out := make(access.Grants, len(list))
 	for i, g := range list {
-		out[i] = access.Grant{Verbs: access.Verbs(g.GetVerbs()), Bucket: g.GetBucket(), Prefix: g.GetPrefix()}
+		out[i] = identities.GrantFromPB(g)
 	}
 	return out
 }
@@ -157,6 +159,7 @@ func (a *applier) putKey(q *record.PutKey) *record.Result {
 	}
 	row := &record.Key{
 		Name: q.Name, Grants: q.Grants, Owner: q.Owner, Policy: q.Policy, Sealed: q.Sealed, UserId: q.UserId, SelfMade: q.SelfMade, OfGateway: q.OfGateway,
+		Bindings: q.Bindings,
 	}
 	if row.SelfMade {
 		a.removeExpiredKeys(row)

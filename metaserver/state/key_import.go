@@ -71,6 +71,7 @@ func (a *applier) importKey(q *record.ImportKey) *record.Result {
 	}
 	row = &record.Key{
 		Name: q.Name, Grants: q.Grants, Owner: q.Owner, Policy: q.Policy, Sealed: q.Sealed, UserId: q.UserId, SelfMade: q.SelfMade, Inactive: q.Inactive,
+		Bindings: q.Bindings,
 	}
 	row.Imported = a.level() >= 5
 	return a.addKey(q.Id, row, q.KeepMs, pb.AuditKind_AUDIT_KIND_KEY_IMPORTED)
@@ -80,8 +81,8 @@ func (a *applier) importKey(q *record.ImportKey) *record.Result {
 // allow less, its join tokens are revoked and its prefix jobs canceled (admitStep), as at a revocation.
 func (a *applier) changeKey(q *record.ImportKey, row *record.Key) *record.Result {
 	a.noteFormerSecrets(row)
-	grants := GrantsFromPB(q.Grants)
-	narrowed := slices.ContainsFunc(GrantsFromPB(row.Grants), func(g access.Grant) bool { return !grants.Cover(g) }) ||
+	grants := a.readGrants(q.Grants)
+	narrowed := slices.ContainsFunc(a.readGrants(row.Grants), func(g access.Grant) bool { return !grants.Cover(g) }) ||
 		q.Owner != row.Owner || q.Policy != row.Policy ||
 		row.UserId != "" && len(row.Grants) == 0 && len(q.Grants) > 0 // its first limit
 	if a.keepsRights(row.Version) {
@@ -96,6 +97,7 @@ func (a *applier) changeKey(q *record.ImportKey, row *record.Key) *record.Result
 	}
 	row.Name, row.Grants, row.Version = q.Name, q.Grants, VersionToPB(a.takeVersion())
 	row.Owner, row.Policy, row.SelfMade, row.Inactive = q.Owner, q.Policy, q.SelfMade, q.Inactive
+	row.Bindings = q.Bindings
 	row.Imported = a.level() >= 5
 	if narrowed {
 		row.Created = row.Version
@@ -115,6 +117,16 @@ func (a *applier) changeKey(q *record.ImportKey, row *record.Key) *record.Result
 	a.store(keyClientKey(q.Id), row)
 	a.auditKeyOf(kind, q.Id, row)
 	return a.success()
+}
+
+// readGrants returns a key's grants as all replicas understand them. They are stored whole at every feature level, so
+// decodeCommands does not hide their newer fields.
+func (a *applier) readGrants(list []*pb.Grant) access.Grants {
+	grants := GrantsFromPB(list)
+	for i := range grants {
+		grants[i].IsPlace = grants[i].IsPlace && a.level() >= 10
+	}
+	return grants
 }
 
 // CheckNotRevoked returns PreconditionFailed if the key with this id was revoked at feature level 3 or later.

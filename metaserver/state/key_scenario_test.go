@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -25,7 +26,7 @@ func grantsPB(texts ...string) []*pb.Grant {
 		if err != nil {
 			panic(err)
 		}
-		out = append(out, &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix})
+		out = append(out, identities.GrantToPB(g))
 	}
 	return out
 }

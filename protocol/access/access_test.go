@@ -121,11 +121,12 @@ func TestParseGrant(t *testing.T) {
 	for text, want := range map[string]access.Grant{
 		"read:docs":                  {Verbs: access.Read, Bucket: "docs"},
 		"read,list:docs/2026/":       {Verbs: access.Read | access.List, Bucket: "docs", Prefix: "2026/"},
-		"write:docs/a:b":             {Verbs: access.Write, Bucket: "docs", Prefix: "a:b"},
+		"write:docs/a:b":             {Verbs: access.Write, Bucket: "docs", Prefix: "a:b/", IsPlace: true},
+		"write:docs/a*":              {Verbs: access.Write, Bucket: "docs", Prefix: "a", IsStarred: true},
 		"all:*":                      {Verbs: access.All},
 		"all:docs":                   {Verbs: access.All, Bucket: "docs"},
 		"admin":                      {Verbs: access.Admin},
-		"read,write,delete:docs/a/b": {Verbs: access.Read | access.Write | access.Delete, Bucket: "docs", Prefix: "a/b"},
+		"read,write,delete:docs/a/b": {Verbs: access.Read | access.Write | access.Delete, Bucket: "docs", Prefix: "a/b/", IsPlace: true},
 	} {
 		got, err := access.ParseGrant(text)
 		if err != nil || got != want || got.String() != text {

@@ -1,9 +1,6 @@
 package access
 
-import (
-	"slices"
-	"strings"
-)
+import "slices"
 
 // Denials returns r without its grants and Allow statements. That is what remains of a disabled group.
 func (r Rights) Denials() Rights {
@@ -23,13 +20,7 @@ func (r Rights) Denials() Rights {
 // statements, so it may report false for rights that are only written differently.
 func (r Rights) Includes(other Rights) bool {
 	for _, g := range other.Grants {
-		missing := g.Verbs
-		for _, own := range r.Grants {
-			if (own.Bucket == "" || own.Bucket == g.Bucket) && strings.HasPrefix(g.Prefix, own.Prefix) {
-				missing &^= own.Verbs
-			}
-		}
-		if missing != 0 {
+		if !r.Grants.include(g) {
 			return false
 		}
 	}

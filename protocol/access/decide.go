@@ -16,6 +16,8 @@ type Principal struct {
 	Owner  string
 	Grants Grants
 	Policy *Policy
+	// Bindings are those of a key without a user, also in its sessions.
+	Bindings *Bindings
 	// Facts are the condition values of the connection, and of the S3 request that a gateway serves. They override
 	// those of a Request.
 	Facts Facts
@@ -147,6 +149,8 @@ type Decision struct {
 	// Of names the holder of the permissions or permission boundary that decided, such as a group. Policy names the
 	// deciding policy, if any.
 	Of, Policy string
+	// NamesNamesake is set with ByOtherOwner if the key's rights name the bucket, but are bound to another owner.
+	NamesNamesake bool
 }
 
 // String gives the reason, such as "the grant read:docs allows it".
@@ -158,6 +162,9 @@ func (d Decision) String() string {
 	entry := d.Entry.Permission + " for " + d.Entry.Grantee[strings.LastIndexByte(d.Entry.Grantee, '/')+1:]
 	switch d.By {
 	case ByOtherOwner:
+		if d.NamesNamesake {
+			return "the bucket has got its owner after the key got its rights for that name; an operator can share it with `ashlar key set KEY --rebind`"
+		}
 		return "the bucket has another owner, and neither its policy nor an ACL allows it"
 	case ByPublicAccessBlock:
 		return "the public access block of the bucket turns off the rule that would allow it"
@@ -245,6 +252,7 @@ func (e *evaluation) findAllow() Decision {
 	}
 	switch {
 	case d.By == ByNothing:
+		own.NamesNamesake = own.By == ByOtherOwner && p.namesNamesake(e.q.Bucket, e.b.Owner)
 		return own
 	case d.Allowed && !reaches && e.isGuest():
 		return Decision{By: ByOwnRights}
@@ -349,11 +357,11 @@ const (
 )
 
 // extentIn returns which of p's permissions apply in a bucket that belongs to this tenant.
-func (p *Principal) extentIn(owner string) extent {
+func (p *Principal) extentIn(bucket, owner string) extent {
 	switch {
 	case p.Owner == owner:
 		return everywhere
-	case p.IsUserOrRole():
+	case p.IsUserOrRole(), !p.isBoundTo(bucket, owner):
 		return nowhere
 	}
 	return ifNamed
@@ -362,13 +370,13 @@ func (p *Principal) extentIn(owner string) extent {
 // decideByOwnRights evaluates the caller's grants and policies. reaches reports whether they would allow the request if
 // the bucket belonged to the caller's tenant.
 func (e *evaluation) decideByOwnRights() (d Decision, reaches bool) {
-	holds, policy := e.p.extentIn(e.b.Owner), e.p.Policy
+	holds, policy := e.p.extentIn(e.q.Bucket, e.b.Owner), e.p.Policy
 	if e.q.Bucket == "" {
 		holds = everywhere
 	}
 	isOfGateways := e.q.Bucket == protocol.GatewayBucket
-	if isOfGateways && policy != nil {
-		// A key with a policy reaches the gateways' internal bucket only through a grant that names it.
+	if isOfGateways && (e.p.Key != "" || policy != nil) {
+		// The gateways' internal bucket has the uploads of all owners, so a key reaches it only through a grant that names it.
 		holds, policy = ifNamed, nil
 	}
 	d, reaches = e.decideByRights([]Rights{{Grants: e.p.Grants, Policies: []NamedPolicy{{Policy: policy}}}}, holds, 0)
@@ -421,7 +429,7 @@ func (gs Grants) allowBy(g Grant, q Request, byWildcard bool) bool {
 	var has Verbs
 	for _, other := range gs {
 		if (other.Bucket == q.Bucket || byWildcard && other.Bucket == "") &&
-			(other.Prefix == "" || a.on == onObject && (q.IsAnyName || strings.HasPrefix(q.Name, other.Prefix))) {
+			(other.Prefix == "" || a.on == onObject && other.hasNamesOf(q)) {
 			has |= other.Verbs
 		}
 	}
@@ -445,7 +453,7 @@ func (g Grant) allowsRequest(q Request) bool {
 	case a.on == onBucket:
 		return g.Prefix == "" || a.verbs == anyVerb
 	}
-	return q.IsAnyName || strings.HasPrefix(q.Name, g.Prefix)
+	return g.hasNamesOf(q)
 }
 
 // Allows reports whether one of the grants allows q, whoever owns the bucket b.

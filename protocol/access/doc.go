@@ -21,7 +21,7 @@
 //  1. A Deny in the [Policy] of the key or of the bucket refuses. Operators and gateways can still read a bucket's
 //     settings, and operators can replace and remove its policy.
 //  2. A grant or the access key's policy allows the request. For another tenant's bucket, it must name that bucket
-//     explicitly.
+//     explicitly, and be bound to that tenant ([Bindings]).
 //  3. The bucket policy allows the request, if it names the access key or everybody.
 //  4. If rule 2 failed only because the bucket belongs to another tenant, or the request is anonymous: a bucket policy
 //     that names the key's tenant allows the request. So does an ACL, or owning the object.

@@ -117,7 +117,7 @@ func (r *reach) isWithin(allows []selection) bool {
 // of the base action, plain, also covers its versioned and point-in-time variants.
 func (f *Fork) reachInTarget(p *Principal, a, plain Action) *reach {
 	s := f.newSelector(p, a, f.Target, f.TargetRules, true)
-	r := &reach{allows: append(s.selectLimits(), s.selectOwn(p.extentIn(f.TargetRules.Owner)))}
+	r := &reach{allows: append(s.selectLimits(), s.selectOwn(p.extentIn(f.Target, f.TargetRules.Owner)))}
 	if r.isWithin(nil) {
 		return nil
 	}
@@ -142,7 +142,7 @@ func (f *Fork) sourceAllows(p *Principal, a Action, target *reach) bool {
 	if slices.ContainsFunc(s.selectLimits(), func(limit []selection) bool { return !target.isWithin(limit) }) {
 		return false
 	}
-	return !s.isGuest() && target.isWithin(append(s.selectOwn(p.extentIn(s.b.Owner)), s.selectShared(false)...)) ||
+	return !s.isGuest() && target.isWithin(append(s.selectOwn(p.extentIn(f.Source, s.b.Owner)), s.selectShared(false)...)) ||
 		target.isWithin(s.selectOwn(everywhere)) && target.isWithin(s.selectShared(true))
 }
 
@@ -177,6 +177,9 @@ func (s *selector) selectAllows(list []Rights, holds extent, ignored Verbs) (fou
 			q.Name = g.Prefix
 			if g.Verbs&ignored == 0 && g.allowsRequest(q) && (holds == everywhere || g.Verbs&OfCluster != 0 || holds == ifNamed && g.Bucket != "") {
 				found = append(found, selection{names: glob(g.Prefix) + globStar})
+				if g.IsPlace && q.Action.IsOnObject() {
+					found = append(found, selection{names: glob(g.Path())})
+				}
 			}
 		}
 		for _, statement := range r.statements(false) {

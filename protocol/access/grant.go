@@ -119,24 +119,70 @@ type Grant struct {
 	Bucket string
 	// Prefix is what the names of the objects begin with.
 	Prefix string
+	// IsPlace adds one object to a prefix that ends with a slash: the one that is named like this folder.
+	IsPlace bool
+	// IsStarred says that the prefix was asked for with a star. Up to release 0.9, every grant had a bare prefix without one.
+	IsStarred bool
+}
+
+// WithPath returns g for a path in its bucket. "a" is the object a and the folder a/, "a/" only that folder, and "a*" all
+// names that begin with a.
+func (g Grant) WithPath(path string) Grant {
+	g.Prefix, g.IsStarred = strings.CutSuffix(path, "*")
+	g.IsPlace = !g.IsStarred && !isFolder(path)
+	if g.IsPlace {
+		g.Prefix += "/"
+	}
+	return g
+}
+
+func isFolder(prefix string) bool { return prefix == "" || strings.HasSuffix(prefix, "/") }
+
+// Path returns the text that WithPath reads.
+func (g Grant) Path() string {
+	switch {
+	case g.IsPlace:
+		return strings.TrimSuffix(g.Prefix, "/")
+	case g.IsStarred || !isFolder(g.Prefix):
+		return g.Prefix + "*"
+	}
+	return g.Prefix
+}
+
+// hasNamesOf reports whether g covers the object of q, or all names with its prefix.
+func (g Grant) hasNamesOf(q Request) bool {
+	isOneObject := q.Action.IsOnObject() && !q.IsPrefix
+	return q.IsAnyName || strings.HasPrefix(q.Name, g.Prefix) || isOneObject && g.IsPlace && q.Name == g.Path()
+}
+
+// encloses reports whether g covers all buckets and names that other covers.
+func (g Grant) encloses(other Grant) bool {
+	switch {
+	case g.Bucket != "" && g.Bucket != other.Bucket:
+		return false
+	case !other.IsPlace:
+		return strings.HasPrefix(other.Prefix, g.Prefix)
+	}
+	return strings.HasPrefix(other.Path(), g.Prefix) || g.IsPlace && g.Prefix == other.Prefix
 }
 
 // everyBucket stands for all buckets in the text of a grant.
 const everyBucket = "*"
 
-// ParseGrant reads VERBS:BUCKET, VERBS:BUCKET/PREFIX, VERBS:* for all buckets, identity, or one of OfCluster. Verbs are
-// separated by commas.
+// ParseGrant reads VERBS:BUCKET, VERBS:BUCKET/PATH, VERBS:* for all buckets, identity, or one of OfCluster. Verbs are
+// separated by commas, and PATH is as for [Grant.WithPath].
 func ParseGrant(text string) (g Grant, err error) {
 	verbs, place, placed := strings.Cut(text, ":")
 	if g.Verbs, err = parseVerbs(strings.ToLower(verbs)); err != nil {
 		return Grant{}, err
 	}
 	if !placed && g.Verbs&(OfSite|Identity) == 0 && !g.Verbs.standAlone() {
-		return Grant{}, protocol.Errorf(protocol.InvalidArgument, "grant %s must name a bucket; write %s:BUCKET, %s:BUCKET/PREFIX, or %s:* for all buckets",
+		return Grant{}, protocol.Errorf(protocol.InvalidArgument, "grant %s must name a bucket; write %s:BUCKET, %s:BUCKET/FOLDER, or %s:* for all buckets",
 			protocol.Quote(text), verbs, verbs, verbs)
 	}
 	if placed && place != everyBucket {
-		g.Bucket, g.Prefix, _ = strings.Cut(place, "/")
+		bucket, path, _ := strings.Cut(place, "/")
+		g = Grant{Verbs: g.Verbs, Bucket: bucket}.WithPath(path)
 		if g.Bucket == "" {
 			return Grant{}, protocol.Errorf(protocol.InvalidArgument, "grant %s must name a bucket", protocol.Quote(text))
 		}
@@ -159,9 +205,11 @@ func (g Grant) Check() error {
 		return protocol.Errorf(protocol.InvalidArgument, "the grants replicate and secrets must not be combined with another verb or a bucket")
 	case g.Verbs&Configure != 0 && g.Prefix != "":
 		return protocol.Errorf(protocol.InvalidArgument, "configure applies to a whole bucket, so its grant must not have the prefix %s",
-			protocol.Quote(g.Prefix))
+			protocol.Quote(g.Path()))
 	case g.Bucket == "" && g.Prefix != "":
-		return protocol.Errorf(protocol.InvalidArgument, "a grant with the prefix %s must name a bucket", protocol.Quote(g.Prefix))
+		return protocol.Errorf(protocol.InvalidArgument, "a grant with the prefix %s must name a bucket", protocol.Quote(g.Path()))
+	case g.IsPlace && (g.IsStarred || !strings.HasSuffix(g.Prefix, "/")):
+		return protocol.Errorf(protocol.InvalidArgument, "the prefix of a grant for a folder must end with a slash, unlike %s", protocol.Quote(g.Prefix))
 	case g.Bucket == "":
 		return nil
 	}
@@ -181,10 +229,10 @@ func (g Grant) String() string {
 		return g.Verbs.String()
 	case g.Bucket == "":
 		return g.Verbs.String() + ":" + everyBucket
-	case g.Prefix == "":
+	case g.Path() == "":
 		return g.Verbs.String() + ":" + g.Bucket
 	}
-	return g.Verbs.String() + ":" + g.Bucket + "/" + g.Prefix
+	return g.Verbs.String() + ":" + g.Bucket + "/" + g.Path()
 }
 
 // Need is the access that a request requires: one verb on one object, on all objects with a prefix, or on all buckets.
@@ -226,12 +274,18 @@ func (gs Grants) Allow(n Need) bool {
 
 // Cover reports whether the grants allow all that g allows.
 func (gs Grants) Cover(g Grant) bool {
-	for _, n := range verbNames {
-		if g.Verbs&n.verb != 0 && !gs.Allow(Need{Verb: n.verb, Bucket: g.Bucket, Name: g.Prefix}) {
-			return false
+	return gs.AllowSomewhere(Admin) || gs.include(g)
+}
+
+// include is Cover, but takes admin for a verb like any other.
+func (gs Grants) include(g Grant) bool {
+	missing := g.Verbs
+	for _, own := range gs {
+		if own.encloses(g) {
+			missing &^= own.Verbs
 		}
 	}
-	return true
+	return missing == 0
 }
 
 // AllowSomewhere reports whether a grant allows the verb for any object at all.

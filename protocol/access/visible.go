@@ -27,7 +27,7 @@ func (p *Principal) Sees(bucket, owner string) bool {
 		}
 	}
 	d, _ := e.decideByOwnRights()
-	holds := p.extentIn(owner)
+	holds := p.extentIn(bucket, owner)
 	return d.Allowed || e.isAboutBucket(p.keyRights(), holds) || e.isAboutBucket(p.rights(), holds)
 }
 

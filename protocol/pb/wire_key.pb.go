@@ -90,7 +90,7 @@ func (x KeyTicketAnswer_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use KeyTicketAnswer_Outcome.Descriptor instead.
 func (KeyTicketAnswer_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{13, 0}
+	return file_wire_key_proto_rawDescGZIP(), []int{15, 0}
 }
 
 // Grant allows verbs on the objects of a bucket that begin with a prefix.
@@ -101,8 +101,11 @@ type Grant struct {
 	// 2048 replicate, 4096 secrets, 8192 identity; added up.
 	Verbs uint32 `protobuf:"varint,1,opt,name=verbs,proto3" json:"verbs,omitempty"`
 	// Empty: all buckets.
-	Bucket        string `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	Prefix        string `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Bucket string `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Prefix string `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// From feature level 10 on, as in access.Grant. A release that drops them allows no more.
+	IsPlace       bool `protobuf:"varint,1330,opt,name=is_place,json=isPlace,proto3" json:"is_place,omitempty"`
+	IsStarred     bool `protobuf:"varint,1331,opt,name=is_starred,json=isStarred,proto3" json:"is_starred,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -158,6 +161,118 @@ func (x *Grant) GetPrefix() string {
 	return ""
 }
 
+func (x *Grant) GetIsPlace() bool {
+	if x != nil {
+		return x.IsPlace
+	}
+	return false
+}
+
+func (x *Grant) GetIsStarred() bool {
+	if x != nil {
+		return x.IsStarred
+	}
+	return false
+}
+
+// Bindings lists the buckets that belonged to another owner when the grants or the policy of a key began to name them.
+// All other names are bound to the key's own owner.
+type Bindings struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Buckets       []*Binding             `protobuf:"bytes,1,rep,name=buckets,proto3" json:"buckets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Bindings) Reset() {
+	*x = Bindings{}
+	mi := &file_wire_key_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Bindings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Bindings) ProtoMessage() {}
+
+func (x *Bindings) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_key_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Bindings.ProtoReflect.Descriptor instead.
+func (*Bindings) Descriptor() ([]byte, []int) {
+	return file_wire_key_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Bindings) GetBuckets() []*Binding {
+	if x != nil {
+		return x.Buckets
+	}
+	return nil
+}
+
+type Binding struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Owner         string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Binding) Reset() {
+	*x = Binding{}
+	mi := &file_wire_key_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Binding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Binding) ProtoMessage() {}
+
+func (x *Binding) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_key_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Binding.ProtoReflect.Descriptor instead.
+func (*Binding) Descriptor() ([]byte, []int) {
+	return file_wire_key_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Binding) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *Binding) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
 // KeyInfo describes a key, without its secret.
 type KeyInfo struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -186,15 +301,17 @@ type KeyInfo struct {
 	// It is refused until it is made active again.
 	Inactive bool `protobuf:"varint,44,opt,name=inactive,proto3" json:"inactive,omitempty"`
 	// A person has made it. It is paused if that person has not signed in for too long.
-	SelfMade      bool `protobuf:"varint,45,opt,name=self_made,json=selfMade,proto3" json:"self_made,omitempty"`
-	Paused        bool `protobuf:"varint,46,opt,name=paused,proto3" json:"paused,omitempty"`
+	SelfMade bool `protobuf:"varint,45,opt,name=self_made,json=selfMade,proto3" json:"self_made,omitempty"`
+	Paused   bool `protobuf:"varint,46,opt,name=paused,proto3" json:"paused,omitempty"`
+	// Absent if the key has a user, names no bucket, or is from below feature level 10 and not bound yet.
+	Bindings      *Bindings `protobuf:"bytes,1330,opt,name=bindings,proto3" json:"bindings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *KeyInfo) Reset() {
 	*x = KeyInfo{}
-	mi := &file_wire_key_proto_msgTypes[1]
+	mi := &file_wire_key_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -206,7 +323,7 @@ func (x *KeyInfo) String() string {
 func (*KeyInfo) ProtoMessage() {}
 
 func (x *KeyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[1]
+	mi := &file_wire_key_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -219,7 +336,7 @@ func (x *KeyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyInfo.ProtoReflect.Descriptor instead.
 func (*KeyInfo) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{1}
+	return file_wire_key_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *KeyInfo) GetId() string {
@@ -341,6 +458,13 @@ func (x *KeyInfo) GetPaused() bool {
 	return false
 }
 
+func (x *KeyInfo) GetBindings() *Bindings {
+	if x != nil {
+		return x.Bindings
+	}
+	return nil
+}
+
 type KeyCreateRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// For people.
@@ -363,7 +487,7 @@ type KeyCreateRequest struct {
 
 func (x *KeyCreateRequest) Reset() {
 	*x = KeyCreateRequest{}
-	mi := &file_wire_key_proto_msgTypes[2]
+	mi := &file_wire_key_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -375,7 +499,7 @@ func (x *KeyCreateRequest) String() string {
 func (*KeyCreateRequest) ProtoMessage() {}
 
 func (x *KeyCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[2]
+	mi := &file_wire_key_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -388,7 +512,7 @@ func (x *KeyCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCreateRequest.ProtoReflect.Descriptor instead.
 func (*KeyCreateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{2}
+	return file_wire_key_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *KeyCreateRequest) GetName() string {
@@ -459,7 +583,7 @@ type KeyCreateAnswer struct {
 
 func (x *KeyCreateAnswer) Reset() {
 	*x = KeyCreateAnswer{}
-	mi := &file_wire_key_proto_msgTypes[3]
+	mi := &file_wire_key_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -471,7 +595,7 @@ func (x *KeyCreateAnswer) String() string {
 func (*KeyCreateAnswer) ProtoMessage() {}
 
 func (x *KeyCreateAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[3]
+	mi := &file_wire_key_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -484,7 +608,7 @@ func (x *KeyCreateAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCreateAnswer.ProtoReflect.Descriptor instead.
 func (*KeyCreateAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{3}
+	return file_wire_key_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *KeyCreateAnswer) GetKey() *KeyInfo {
@@ -536,6 +660,8 @@ type KeyImportRequest struct {
 	User string `protobuf:"bytes,44,opt,name=user,proto3" json:"user,omitempty"`
 	// Only for the key of a user. If it is absent, a key that exists stays as it is.
 	Inactive *bool `protobuf:"varint,45,opt,name=inactive,proto3,oneof" json:"inactive,omitempty"`
+	// Bind all buckets that the key names to their present owners.
+	Rebind bool `protobuf:"varint,1330,opt,name=rebind,proto3" json:"rebind,omitempty"`
 	// The secret comes from settings, which may be outdated. One that the key has had before is refused, even with replace.
 	// One that it has certainly never had needs no replace.
 	Declared      bool `protobuf:"varint,1310,opt,name=declared,proto3" json:"declared,omitempty"`
@@ -545,7 +671,7 @@ type KeyImportRequest struct {
 
 func (x *KeyImportRequest) Reset() {
 	*x = KeyImportRequest{}
-	mi := &file_wire_key_proto_msgTypes[4]
+	mi := &file_wire_key_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -557,7 +683,7 @@ func (x *KeyImportRequest) String() string {
 func (*KeyImportRequest) ProtoMessage() {}
 
 func (x *KeyImportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[4]
+	mi := &file_wire_key_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -570,7 +696,7 @@ func (x *KeyImportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyImportRequest.ProtoReflect.Descriptor instead.
 func (*KeyImportRequest) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{4}
+	return file_wire_key_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *KeyImportRequest) GetId() string {
@@ -671,6 +797,13 @@ func (x *KeyImportRequest) GetInactive() bool {
 	return false
 }
 
+func (x *KeyImportRequest) GetRebind() bool {
+	if x != nil {
+		return x.Rebind
+	}
+	return false
+}
+
 func (x *KeyImportRequest) GetDeclared() bool {
 	if x != nil {
 		return x.Declared
@@ -694,7 +827,7 @@ type KeyImportAnswer struct {
 
 func (x *KeyImportAnswer) Reset() {
 	*x = KeyImportAnswer{}
-	mi := &file_wire_key_proto_msgTypes[5]
+	mi := &file_wire_key_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -706,7 +839,7 @@ func (x *KeyImportAnswer) String() string {
 func (*KeyImportAnswer) ProtoMessage() {}
 
 func (x *KeyImportAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[5]
+	mi := &file_wire_key_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -719,7 +852,7 @@ func (x *KeyImportAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyImportAnswer.ProtoReflect.Descriptor instead.
 func (*KeyImportAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{5}
+	return file_wire_key_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *KeyImportAnswer) GetKey() *KeyInfo {
@@ -776,7 +909,7 @@ type KeyListRequest struct {
 
 func (x *KeyListRequest) Reset() {
 	*x = KeyListRequest{}
-	mi := &file_wire_key_proto_msgTypes[6]
+	mi := &file_wire_key_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -788,7 +921,7 @@ func (x *KeyListRequest) String() string {
 func (*KeyListRequest) ProtoMessage() {}
 
 func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[6]
+	mi := &file_wire_key_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -801,7 +934,7 @@ func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListRequest.ProtoReflect.Descriptor instead.
 func (*KeyListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{6}
+	return file_wire_key_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *KeyListRequest) GetId() string {
@@ -859,7 +992,7 @@ type KeyListAnswer struct {
 
 func (x *KeyListAnswer) Reset() {
 	*x = KeyListAnswer{}
-	mi := &file_wire_key_proto_msgTypes[7]
+	mi := &file_wire_key_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -871,7 +1004,7 @@ func (x *KeyListAnswer) String() string {
 func (*KeyListAnswer) ProtoMessage() {}
 
 func (x *KeyListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[7]
+	mi := &file_wire_key_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -884,7 +1017,7 @@ func (x *KeyListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListAnswer.ProtoReflect.Descriptor instead.
 func (*KeyListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{7}
+	return file_wire_key_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *KeyListAnswer) GetKeys() []*KeyInfo {
@@ -932,7 +1065,7 @@ type KeyRotateRequest struct {
 
 func (x *KeyRotateRequest) Reset() {
 	*x = KeyRotateRequest{}
-	mi := &file_wire_key_proto_msgTypes[8]
+	mi := &file_wire_key_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -944,7 +1077,7 @@ func (x *KeyRotateRequest) String() string {
 func (*KeyRotateRequest) ProtoMessage() {}
 
 func (x *KeyRotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[8]
+	mi := &file_wire_key_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -957,7 +1090,7 @@ func (x *KeyRotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRotateRequest.ProtoReflect.Descriptor instead.
 func (*KeyRotateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{8}
+	return file_wire_key_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *KeyRotateRequest) GetId() string {
@@ -999,7 +1132,7 @@ type KeyRotateAnswer struct {
 
 func (x *KeyRotateAnswer) Reset() {
 	*x = KeyRotateAnswer{}
-	mi := &file_wire_key_proto_msgTypes[9]
+	mi := &file_wire_key_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1011,7 +1144,7 @@ func (x *KeyRotateAnswer) String() string {
 func (*KeyRotateAnswer) ProtoMessage() {}
 
 func (x *KeyRotateAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[9]
+	mi := &file_wire_key_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1024,7 +1157,7 @@ func (x *KeyRotateAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRotateAnswer.ProtoReflect.Descriptor instead.
 func (*KeyRotateAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{9}
+	return file_wire_key_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *KeyRotateAnswer) GetKey() *KeyInfo {
@@ -1063,7 +1196,7 @@ type KeySigningRequest struct {
 
 func (x *KeySigningRequest) Reset() {
 	*x = KeySigningRequest{}
-	mi := &file_wire_key_proto_msgTypes[10]
+	mi := &file_wire_key_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1075,7 +1208,7 @@ func (x *KeySigningRequest) String() string {
 func (*KeySigningRequest) ProtoMessage() {}
 
 func (x *KeySigningRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[10]
+	mi := &file_wire_key_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1088,7 +1221,7 @@ func (x *KeySigningRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySigningRequest.ProtoReflect.Descriptor instead.
 func (*KeySigningRequest) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{10}
+	return file_wire_key_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *KeySigningRequest) GetId() string {
@@ -1131,7 +1264,7 @@ type KeySigningAnswer struct {
 
 func (x *KeySigningAnswer) Reset() {
 	*x = KeySigningAnswer{}
-	mi := &file_wire_key_proto_msgTypes[11]
+	mi := &file_wire_key_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1143,7 +1276,7 @@ func (x *KeySigningAnswer) String() string {
 func (*KeySigningAnswer) ProtoMessage() {}
 
 func (x *KeySigningAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[11]
+	mi := &file_wire_key_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1156,7 +1289,7 @@ func (x *KeySigningAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySigningAnswer.ProtoReflect.Descriptor instead.
 func (*KeySigningAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{11}
+	return file_wire_key_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *KeySigningAnswer) GetKey() *KeyInfo {
@@ -1207,7 +1340,7 @@ type KeyTicketRequest struct {
 
 func (x *KeyTicketRequest) Reset() {
 	*x = KeyTicketRequest{}
-	mi := &file_wire_key_proto_msgTypes[12]
+	mi := &file_wire_key_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1219,7 +1352,7 @@ func (x *KeyTicketRequest) String() string {
 func (*KeyTicketRequest) ProtoMessage() {}
 
 func (x *KeyTicketRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[12]
+	mi := &file_wire_key_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1232,7 +1365,7 @@ func (x *KeyTicketRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyTicketRequest.ProtoReflect.Descriptor instead.
 func (*KeyTicketRequest) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{12}
+	return file_wire_key_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *KeyTicketRequest) GetId() string {
@@ -1339,7 +1472,7 @@ type KeyTicketAnswer struct {
 
 func (x *KeyTicketAnswer) Reset() {
 	*x = KeyTicketAnswer{}
-	mi := &file_wire_key_proto_msgTypes[13]
+	mi := &file_wire_key_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1351,7 +1484,7 @@ func (x *KeyTicketAnswer) String() string {
 func (*KeyTicketAnswer) ProtoMessage() {}
 
 func (x *KeyTicketAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[13]
+	mi := &file_wire_key_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1364,7 +1497,7 @@ func (x *KeyTicketAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyTicketAnswer.ProtoReflect.Descriptor instead.
 func (*KeyTicketAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{13}
+	return file_wire_key_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *KeyTicketAnswer) GetOutcome() KeyTicketAnswer_Outcome {
@@ -1489,7 +1622,7 @@ type KeyOwnersRequest struct {
 
 func (x *KeyOwnersRequest) Reset() {
 	*x = KeyOwnersRequest{}
-	mi := &file_wire_key_proto_msgTypes[14]
+	mi := &file_wire_key_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1501,7 +1634,7 @@ func (x *KeyOwnersRequest) String() string {
 func (*KeyOwnersRequest) ProtoMessage() {}
 
 func (x *KeyOwnersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[14]
+	mi := &file_wire_key_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1514,7 +1647,7 @@ func (x *KeyOwnersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyOwnersRequest.ProtoReflect.Descriptor instead.
 func (*KeyOwnersRequest) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{14}
+	return file_wire_key_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *KeyOwnersRequest) GetOwners() []string {
@@ -1534,7 +1667,7 @@ type KeyOwnersAnswer struct {
 
 func (x *KeyOwnersAnswer) Reset() {
 	*x = KeyOwnersAnswer{}
-	mi := &file_wire_key_proto_msgTypes[15]
+	mi := &file_wire_key_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1546,7 +1679,7 @@ func (x *KeyOwnersAnswer) String() string {
 func (*KeyOwnersAnswer) ProtoMessage() {}
 
 func (x *KeyOwnersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[15]
+	mi := &file_wire_key_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1559,7 +1692,7 @@ func (x *KeyOwnersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyOwnersAnswer.ProtoReflect.Descriptor instead.
 func (*KeyOwnersAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{15}
+	return file_wire_key_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *KeyOwnersAnswer) GetUnknown() []string {
@@ -1584,7 +1717,7 @@ type KeyVerifyRequest struct {
 
 func (x *KeyVerifyRequest) Reset() {
 	*x = KeyVerifyRequest{}
-	mi := &file_wire_key_proto_msgTypes[16]
+	mi := &file_wire_key_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1596,7 +1729,7 @@ func (x *KeyVerifyRequest) String() string {
 func (*KeyVerifyRequest) ProtoMessage() {}
 
 func (x *KeyVerifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[16]
+	mi := &file_wire_key_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1609,7 +1742,7 @@ func (x *KeyVerifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyVerifyRequest.ProtoReflect.Descriptor instead.
 func (*KeyVerifyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{16}
+	return file_wire_key_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *KeyVerifyRequest) GetId() string {
@@ -1643,7 +1776,7 @@ type KeyVerifyAnswer struct {
 
 func (x *KeyVerifyAnswer) Reset() {
 	*x = KeyVerifyAnswer{}
-	mi := &file_wire_key_proto_msgTypes[17]
+	mi := &file_wire_key_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1655,7 +1788,7 @@ func (x *KeyVerifyAnswer) String() string {
 func (*KeyVerifyAnswer) ProtoMessage() {}
 
 func (x *KeyVerifyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[17]
+	mi := &file_wire_key_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1668,7 +1801,7 @@ func (x *KeyVerifyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyVerifyAnswer.ProtoReflect.Descriptor instead.
 func (*KeyVerifyAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{17}
+	return file_wire_key_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *KeyVerifyAnswer) GetValid() bool {
@@ -1705,7 +1838,7 @@ type KeyCanRequest struct {
 
 func (x *KeyCanRequest) Reset() {
 	*x = KeyCanRequest{}
-	mi := &file_wire_key_proto_msgTypes[18]
+	mi := &file_wire_key_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1717,7 +1850,7 @@ func (x *KeyCanRequest) String() string {
 func (*KeyCanRequest) ProtoMessage() {}
 
 func (x *KeyCanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[18]
+	mi := &file_wire_key_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1730,7 +1863,7 @@ func (x *KeyCanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCanRequest.ProtoReflect.Descriptor instead.
 func (*KeyCanRequest) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{18}
+	return file_wire_key_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *KeyCanRequest) GetId() string {
@@ -1831,7 +1964,7 @@ type KeyCanAnswer struct {
 
 func (x *KeyCanAnswer) Reset() {
 	*x = KeyCanAnswer{}
-	mi := &file_wire_key_proto_msgTypes[19]
+	mi := &file_wire_key_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1843,7 +1976,7 @@ func (x *KeyCanAnswer) String() string {
 func (*KeyCanAnswer) ProtoMessage() {}
 
 func (x *KeyCanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[19]
+	mi := &file_wire_key_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1856,7 +1989,7 @@ func (x *KeyCanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCanAnswer.ProtoReflect.Descriptor instead.
 func (*KeyCanAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{19}
+	return file_wire_key_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *KeyCanAnswer) GetAllowed() bool {
@@ -1926,7 +2059,7 @@ type KeySetRequest struct {
 
 func (x *KeySetRequest) Reset() {
 	*x = KeySetRequest{}
-	mi := &file_wire_key_proto_msgTypes[20]
+	mi := &file_wire_key_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1938,7 +2071,7 @@ func (x *KeySetRequest) String() string {
 func (*KeySetRequest) ProtoMessage() {}
 
 func (x *KeySetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[20]
+	mi := &file_wire_key_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1951,7 +2084,7 @@ func (x *KeySetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySetRequest.ProtoReflect.Descriptor instead.
 func (*KeySetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{20}
+	return file_wire_key_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *KeySetRequest) GetId() string {
@@ -1978,7 +2111,7 @@ type KeySetAnswer struct {
 
 func (x *KeySetAnswer) Reset() {
 	*x = KeySetAnswer{}
-	mi := &file_wire_key_proto_msgTypes[21]
+	mi := &file_wire_key_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1990,7 +2123,7 @@ func (x *KeySetAnswer) String() string {
 func (*KeySetAnswer) ProtoMessage() {}
 
 func (x *KeySetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[21]
+	mi := &file_wire_key_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2003,7 +2136,7 @@ func (x *KeySetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySetAnswer.ProtoReflect.Descriptor instead.
 func (*KeySetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{21}
+	return file_wire_key_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *KeySetAnswer) GetKey() *KeyInfo {
@@ -2029,7 +2162,7 @@ type KeyRevokeRequest struct {
 
 func (x *KeyRevokeRequest) Reset() {
 	*x = KeyRevokeRequest{}
-	mi := &file_wire_key_proto_msgTypes[22]
+	mi := &file_wire_key_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2041,7 +2174,7 @@ func (x *KeyRevokeRequest) String() string {
 func (*KeyRevokeRequest) ProtoMessage() {}
 
 func (x *KeyRevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[22]
+	mi := &file_wire_key_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2054,7 +2187,7 @@ func (x *KeyRevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRevokeRequest.ProtoReflect.Descriptor instead.
 func (*KeyRevokeRequest) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{22}
+	return file_wire_key_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *KeyRevokeRequest) GetId() string {
@@ -2073,7 +2206,7 @@ type KeyRevokeAnswer struct {
 
 func (x *KeyRevokeAnswer) Reset() {
 	*x = KeyRevokeAnswer{}
-	mi := &file_wire_key_proto_msgTypes[23]
+	mi := &file_wire_key_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2085,7 +2218,7 @@ func (x *KeyRevokeAnswer) String() string {
 func (*KeyRevokeAnswer) ProtoMessage() {}
 
 func (x *KeyRevokeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[23]
+	mi := &file_wire_key_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2098,7 +2231,7 @@ func (x *KeyRevokeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRevokeAnswer.ProtoReflect.Descriptor instead.
 func (*KeyRevokeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{23}
+	return file_wire_key_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *KeyRevokeAnswer) GetVersion() *Version {
@@ -2113,11 +2246,21 @@ var File_wire_key_proto protoreflect.FileDescriptor
 const file_wire_key_proto_rawDesc = "" +
 	"\n" +
 	"\x0ewire_key.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\"M\n" +
+	"wire.proto\"\x89\x01\n" +
 	"\x05Grant\x12\x14\n" +
 	"\x05verbs\x18\x01 \x01(\rR\x05verbs\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x16\n" +
-	"\x06prefix\x18\x03 \x01(\tR\x06prefix\"\x97\x04\n" +
+	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12\x1a\n" +
+	"\bis_place\x18\xb2\n" +
+	" \x01(\bR\aisPlace\x12\x1e\n" +
+	"\n" +
+	"is_starred\x18\xb3\n" +
+	" \x01(\bR\tisStarred\"8\n" +
+	"\bBindings\x12,\n" +
+	"\abuckets\x18\x01 \x03(\v2\x12.ashlar.v1.BindingR\abuckets\"7\n" +
+	"\aBinding\x12\x16\n" +
+	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\tR\x05owner\"\xc9\x04\n" +
 	"\aKeyInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12(\n" +
@@ -2138,7 +2281,9 @@ const file_wire_key_proto_rawDesc = "" +
 	"\auser_id\x18+ \x01(\tR\x06userId\x12\x1a\n" +
 	"\binactive\x18, \x01(\bR\binactive\x12\x1b\n" +
 	"\tself_made\x18- \x01(\bR\bselfMade\x12\x16\n" +
-	"\x06paused\x18. \x01(\bR\x06paused\"\xd3\x01\n" +
+	"\x06paused\x18. \x01(\bR\x06paused\x120\n" +
+	"\bbindings\x18\xb2\n" +
+	" \x01(\v2\x13.ashlar.v1.BindingsR\bbindings\"\xd3\x01\n" +
 	"\x10KeyCreateRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12(\n" +
 	"\x06grants\x18\x02 \x03(\v2\x10.ashlar.v1.GrantR\x06grants\x12\x17\n" +
@@ -2151,7 +2296,7 @@ const file_wire_key_proto_rawDesc = "" +
 	"\x0fKeyCreateAnswer\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.ashlar.v1.KeyInfoR\x03key\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\tR\x06secret\x12,\n" +
-	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xc6\x03\n" +
+	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xdf\x03\n" +
 	"\x10KeyImportRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\tR\x06secret\x12\x12\n" +
@@ -2167,7 +2312,9 @@ const file_wire_key_proto_rawDesc = "" +
 	"\vkeep_grants\x18+ \x01(\bR\n" +
 	"keepGrants\x12\x12\n" +
 	"\x04user\x18, \x01(\tR\x04user\x12\x1f\n" +
-	"\binactive\x18- \x01(\bH\x02R\binactive\x88\x01\x01\x12\x1b\n" +
+	"\binactive\x18- \x01(\bH\x02R\binactive\x88\x01\x01\x12\x17\n" +
+	"\x06rebind\x18\xb2\n" +
+	" \x01(\bR\x06rebind\x12\x1b\n" +
 	"\bdeclared\x18\x9e\n" +
 	" \x01(\bR\bdeclaredB\b\n" +
 	"\x06_ownerB\t\n" +
@@ -2313,68 +2460,72 @@ func file_wire_key_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_key_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_key_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_wire_key_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_wire_key_proto_goTypes = []any{
 	(KeyTicketAnswer_Outcome)(0), // 0: ashlar.v1.KeyTicketAnswer.Outcome
 	(*Grant)(nil),                // 1: ashlar.v1.Grant
-	(*KeyInfo)(nil),              // 2: ashlar.v1.KeyInfo
-	(*KeyCreateRequest)(nil),     // 3: ashlar.v1.KeyCreateRequest
-	(*KeyCreateAnswer)(nil),      // 4: ashlar.v1.KeyCreateAnswer
-	(*KeyImportRequest)(nil),     // 5: ashlar.v1.KeyImportRequest
-	(*KeyImportAnswer)(nil),      // 6: ashlar.v1.KeyImportAnswer
-	(*KeyListRequest)(nil),       // 7: ashlar.v1.KeyListRequest
-	(*KeyListAnswer)(nil),        // 8: ashlar.v1.KeyListAnswer
-	(*KeyRotateRequest)(nil),     // 9: ashlar.v1.KeyRotateRequest
-	(*KeyRotateAnswer)(nil),      // 10: ashlar.v1.KeyRotateAnswer
-	(*KeySigningRequest)(nil),    // 11: ashlar.v1.KeySigningRequest
-	(*KeySigningAnswer)(nil),     // 12: ashlar.v1.KeySigningAnswer
-	(*KeyTicketRequest)(nil),     // 13: ashlar.v1.KeyTicketRequest
-	(*KeyTicketAnswer)(nil),      // 14: ashlar.v1.KeyTicketAnswer
-	(*KeyOwnersRequest)(nil),     // 15: ashlar.v1.KeyOwnersRequest
-	(*KeyOwnersAnswer)(nil),      // 16: ashlar.v1.KeyOwnersAnswer
-	(*KeyVerifyRequest)(nil),     // 17: ashlar.v1.KeyVerifyRequest
-	(*KeyVerifyAnswer)(nil),      // 18: ashlar.v1.KeyVerifyAnswer
-	(*KeyCanRequest)(nil),        // 19: ashlar.v1.KeyCanRequest
-	(*KeyCanAnswer)(nil),         // 20: ashlar.v1.KeyCanAnswer
-	(*KeySetRequest)(nil),        // 21: ashlar.v1.KeySetRequest
-	(*KeySetAnswer)(nil),         // 22: ashlar.v1.KeySetAnswer
-	(*KeyRevokeRequest)(nil),     // 23: ashlar.v1.KeyRevokeRequest
-	(*KeyRevokeAnswer)(nil),      // 24: ashlar.v1.KeyRevokeAnswer
-	(*Version)(nil),              // 25: ashlar.v1.Version
-	(*Meta)(nil),                 // 26: ashlar.v1.Meta
+	(*Bindings)(nil),             // 2: ashlar.v1.Bindings
+	(*Binding)(nil),              // 3: ashlar.v1.Binding
+	(*KeyInfo)(nil),              // 4: ashlar.v1.KeyInfo
+	(*KeyCreateRequest)(nil),     // 5: ashlar.v1.KeyCreateRequest
+	(*KeyCreateAnswer)(nil),      // 6: ashlar.v1.KeyCreateAnswer
+	(*KeyImportRequest)(nil),     // 7: ashlar.v1.KeyImportRequest
+	(*KeyImportAnswer)(nil),      // 8: ashlar.v1.KeyImportAnswer
+	(*KeyListRequest)(nil),       // 9: ashlar.v1.KeyListRequest
+	(*KeyListAnswer)(nil),        // 10: ashlar.v1.KeyListAnswer
+	(*KeyRotateRequest)(nil),     // 11: ashlar.v1.KeyRotateRequest
+	(*KeyRotateAnswer)(nil),      // 12: ashlar.v1.KeyRotateAnswer
+	(*KeySigningRequest)(nil),    // 13: ashlar.v1.KeySigningRequest
+	(*KeySigningAnswer)(nil),     // 14: ashlar.v1.KeySigningAnswer
+	(*KeyTicketRequest)(nil),     // 15: ashlar.v1.KeyTicketRequest
+	(*KeyTicketAnswer)(nil),      // 16: ashlar.v1.KeyTicketAnswer
+	(*KeyOwnersRequest)(nil),     // 17: ashlar.v1.KeyOwnersRequest
+	(*KeyOwnersAnswer)(nil),      // 18: ashlar.v1.KeyOwnersAnswer
+	(*KeyVerifyRequest)(nil),     // 19: ashlar.v1.KeyVerifyRequest
+	(*KeyVerifyAnswer)(nil),      // 20: ashlar.v1.KeyVerifyAnswer
+	(*KeyCanRequest)(nil),        // 21: ashlar.v1.KeyCanRequest
+	(*KeyCanAnswer)(nil),         // 22: ashlar.v1.KeyCanAnswer
+	(*KeySetRequest)(nil),        // 23: ashlar.v1.KeySetRequest
+	(*KeySetAnswer)(nil),         // 24: ashlar.v1.KeySetAnswer
+	(*KeyRevokeRequest)(nil),     // 25: ashlar.v1.KeyRevokeRequest
+	(*KeyRevokeAnswer)(nil),      // 26: ashlar.v1.KeyRevokeAnswer
+	(*Version)(nil),              // 27: ashlar.v1.Version
+	(*Meta)(nil),                 // 28: ashlar.v1.Meta
 }
 var file_wire_key_proto_depIdxs = []int32{
-	1,  // 0: ashlar.v1.KeyInfo.grants:type_name -> ashlar.v1.Grant
-	25, // 1: ashlar.v1.KeyInfo.version:type_name -> ashlar.v1.Version
-	25, // 2: ashlar.v1.KeyInfo.created:type_name -> ashlar.v1.Version
-	1,  // 3: ashlar.v1.KeyCreateRequest.grants:type_name -> ashlar.v1.Grant
-	2,  // 4: ashlar.v1.KeyCreateAnswer.key:type_name -> ashlar.v1.KeyInfo
-	25, // 5: ashlar.v1.KeyCreateAnswer.version:type_name -> ashlar.v1.Version
-	1,  // 6: ashlar.v1.KeyImportRequest.grants:type_name -> ashlar.v1.Grant
-	2,  // 7: ashlar.v1.KeyImportAnswer.key:type_name -> ashlar.v1.KeyInfo
-	2,  // 8: ashlar.v1.KeyImportAnswer.before:type_name -> ashlar.v1.KeyInfo
-	25, // 9: ashlar.v1.KeyImportAnswer.version:type_name -> ashlar.v1.Version
-	2,  // 10: ashlar.v1.KeyListAnswer.keys:type_name -> ashlar.v1.KeyInfo
-	25, // 11: ashlar.v1.KeyListAnswer.version:type_name -> ashlar.v1.Version
-	25, // 12: ashlar.v1.KeyRotateRequest.if_version:type_name -> ashlar.v1.Version
-	2,  // 13: ashlar.v1.KeyRotateAnswer.key:type_name -> ashlar.v1.KeyInfo
-	25, // 14: ashlar.v1.KeyRotateAnswer.version:type_name -> ashlar.v1.Version
-	2,  // 15: ashlar.v1.KeySigningAnswer.key:type_name -> ashlar.v1.KeyInfo
-	25, // 16: ashlar.v1.KeySigningAnswer.version:type_name -> ashlar.v1.Version
-	0,  // 17: ashlar.v1.KeyTicketAnswer.outcome:type_name -> ashlar.v1.KeyTicketAnswer.Outcome
-	1,  // 18: ashlar.v1.KeyTicketAnswer.grants:type_name -> ashlar.v1.Grant
-	25, // 19: ashlar.v1.KeyTicketAnswer.version:type_name -> ashlar.v1.Version
-	25, // 20: ashlar.v1.KeyTicketAnswer.sessions_ended:type_name -> ashlar.v1.Version
-	26, // 21: ashlar.v1.KeyCanRequest.facts:type_name -> ashlar.v1.Meta
-	25, // 22: ashlar.v1.KeyCanAnswer.version:type_name -> ashlar.v1.Version
-	2,  // 23: ashlar.v1.KeySetAnswer.key:type_name -> ashlar.v1.KeyInfo
-	25, // 24: ashlar.v1.KeySetAnswer.version:type_name -> ashlar.v1.Version
-	25, // 25: ashlar.v1.KeyRevokeAnswer.version:type_name -> ashlar.v1.Version
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	3,  // 0: ashlar.v1.Bindings.buckets:type_name -> ashlar.v1.Binding
+	1,  // 1: ashlar.v1.KeyInfo.grants:type_name -> ashlar.v1.Grant
+	27, // 2: ashlar.v1.KeyInfo.version:type_name -> ashlar.v1.Version
+	27, // 3: ashlar.v1.KeyInfo.created:type_name -> ashlar.v1.Version
+	2,  // 4: ashlar.v1.KeyInfo.bindings:type_name -> ashlar.v1.Bindings
+	1,  // 5: ashlar.v1.KeyCreateRequest.grants:type_name -> ashlar.v1.Grant
+	4,  // 6: ashlar.v1.KeyCreateAnswer.key:type_name -> ashlar.v1.KeyInfo
+	27, // 7: ashlar.v1.KeyCreateAnswer.version:type_name -> ashlar.v1.Version
+	1,  // 8: ashlar.v1.KeyImportRequest.grants:type_name -> ashlar.v1.Grant
+	4,  // 9: ashlar.v1.KeyImportAnswer.key:type_name -> ashlar.v1.KeyInfo
+	4,  // 10: ashlar.v1.KeyImportAnswer.before:type_name -> ashlar.v1.KeyInfo
+	27, // 11: ashlar.v1.KeyImportAnswer.version:type_name -> ashlar.v1.Version
+	4,  // 12: ashlar.v1.KeyListAnswer.keys:type_name -> ashlar.v1.KeyInfo
+	27, // 13: ashlar.v1.KeyListAnswer.version:type_name -> ashlar.v1.Version
+	27, // 14: ashlar.v1.KeyRotateRequest.if_version:type_name -> ashlar.v1.Version
+	4,  // 15: ashlar.v1.KeyRotateAnswer.key:type_name -> ashlar.v1.KeyInfo
+	27, // 16: ashlar.v1.KeyRotateAnswer.version:type_name -> ashlar.v1.Version
+	4,  // 17: ashlar.v1.KeySigningAnswer.key:type_name -> ashlar.v1.KeyInfo
+	27, // 18: ashlar.v1.KeySigningAnswer.version:type_name -> ashlar.v1.Version
+	0,  // 19: ashlar.v1.KeyTicketAnswer.outcome:type_name -> ashlar.v1.KeyTicketAnswer.Outcome
+	1,  // 20: ashlar.v1.KeyTicketAnswer.grants:type_name -> ashlar.v1.Grant
+	27, // 21: ashlar.v1.KeyTicketAnswer.version:type_name -> ashlar.v1.Version
+	27, // 22: ashlar.v1.KeyTicketAnswer.sessions_ended:type_name -> ashlar.v1.Version
+	28, // 23: ashlar.v1.KeyCanRequest.facts:type_name -> ashlar.v1.Meta
+	27, // 24: ashlar.v1.KeyCanAnswer.version:type_name -> ashlar.v1.Version
+	4,  // 25: ashlar.v1.KeySetAnswer.key:type_name -> ashlar.v1.KeyInfo
+	27, // 26: ashlar.v1.KeySetAnswer.version:type_name -> ashlar.v1.Version
+	27, // 27: ashlar.v1.KeyRevokeAnswer.version:type_name -> ashlar.v1.Version
+	28, // [28:28] is the sub-list for method output_type
+	28, // [28:28] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_wire_key_proto_init() }
@@ -2383,15 +2534,15 @@ func file_wire_key_proto_init() {
 		return
 	}
 	file_wire_proto_init()
-	file_wire_key_proto_msgTypes[4].OneofWrappers = []any{}
-	file_wire_key_proto_msgTypes[7].OneofWrappers = []any{}
+	file_wire_key_proto_msgTypes[6].OneofWrappers = []any{}
+	file_wire_key_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_key_proto_rawDesc), len(file_wire_key_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   24,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -19,6 +19,8 @@ type Holder struct {
 	// Owner is empty for the default owner.
 	Owner  string
 	Policy *access.Policy
+	// Bindings are those of a key without a user, also in its sessions.
+	Bindings *access.Bindings
 	// Checked is the metadata version at which the credentials were verified.
 	Checked protocol.Version
 	// Actor holds the permissions of a user's access key or of an STS session. If it is set, Grants is empty, except
@@ -42,7 +44,9 @@ func (h *Holder) KeyID() string {
 
 // Principal returns the holder as policies see it.
 func (h *Holder) Principal() access.Principal {
-	return access.Principal{Key: h.ID, Owner: cmp.Or(h.Owner, protocol.DefaultOwner), Grants: h.Grants, Policy: h.Policy, Actor: h.Actor}
+	return access.Principal{
+		Key: h.ID, Owner: cmp.Or(h.Owner, protocol.DefaultOwner), Grants: h.Grants, Policy: h.Policy, Bindings: h.Bindings, Actor: h.Actor,
+	}
 }
 
 // Describe returns the user or the session as commands and logs name it. It is nil for a key without a user.
@@ -79,5 +83,8 @@ func (v *Verbs) HolderOf(k state.ClientKey, checked protocol.Version) *Holder {
 	if k.UserId != "" {
 		return &Holder{ID: k.ID, Owner: k.Owner, Checked: checked, Actor: &access.Actor{Key: k.ID, Limits: []access.Rights{{Of: "key/" + k.ID}}}}
 	}
-	return &Holder{ID: k.ID, Grants: state.GrantsFromPB(k.Grants), Owner: k.Owner, Policy: v.policies.parse(k.Policy), Checked: checked}
+	return &Holder{
+		ID: k.ID, Grants: state.GrantsFromPB(k.Grants), Owner: k.Owner, Policy: v.policies.parse(k.Policy), Checked: checked,
+		Bindings: state.BindingsFromPB(k.Bindings),
+	}
 }

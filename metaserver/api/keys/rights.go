@@ -97,7 +97,10 @@ func (v *Verbs) resolveSessionOfKey(r state.Reader, cluster *record.Cluster, id 
 			rights.Grants[i].Verbs = verbsOfAdminSession
 		}
 	}
-	return &Holder{Owner: k.Owner, Checked: state.PresentVersion(cluster), Actor: &access.Actor{Rights: []access.Rights{rights}}}, nil
+	return &Holder{
+		Owner: k.Owner, Bindings: state.BindingsFromPB(k.Bindings), Checked: state.PresentVersion(cluster),
+		Actor: &access.Actor{Rights: []access.Rights{rights}},
+	}, nil
 }
 
 func (v *Verbs) rightsOfKey(k state.ClientKey) access.Rights {

@@ -6,6 +6,8 @@ import (
 	"encoding/hex"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -171,8 +173,8 @@ func (v *Verbs) markLostSecrets(r state.Reader, listed []*pb.StandbyKey) error {
 func (v *Verbs) Promote(ctx context.Context, q *pb.KeyPromoteRequest) (*pb.KeyPromoteAnswer, error) {
 	ans := &pb.KeyPromoteAnswer{}
 	var change *record.Command
-	err := v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, _ *record.Cluster, now state.KeyTimes) (err error) {
-		ans.Outcome, change, err = v.planPromotion(r, q, now)
+	err := v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, cluster *record.Cluster, now state.KeyTimes) (err error) {
+		ans.Outcome, change, err = v.planPromotion(r, cluster, q, now)
 		return err
 	})
 	if err == nil && change != nil && !q.GetDryRun() {
@@ -182,7 +184,9 @@ func (v *Verbs) Promote(ctx context.Context, q *pb.KeyPromoteRequest) (*pb.KeyPr
 }
 
 // planPromotion returns the command that promotes a standby key, or nil if nothing changes.
-func (v *Verbs) planPromotion(r state.Reader, q *pb.KeyPromoteRequest, now state.KeyTimes) (outcome string, change *record.Command, err error) {
+func (v *Verbs) planPromotion(
+	r state.Reader, cluster *record.Cluster, q *pb.KeyPromoteRequest, now state.KeyTimes,
+) (outcome string, change *record.Command, err error) {
 	row, err := state.FindStandbyKey(r, q.GetId())
 	if err != nil {
 		return "", nil, err
@@ -230,6 +234,11 @@ func (v *Verbs) planPromotion(r state.Reader, q *pb.KeyPromoteRequest, now state
 	put := &record.ImportKey{
 		Id: theirs.Id, Name: theirs.Name, Grants: theirs.Grants, Owner: theirs.Owner, Policy: theirs.Policy, Sealed: row.Sealed,
 		UserId: userID, SelfMade: theirs.SelfMade, Inactive: theirs.Inactive, SetsEnd: true, IfVersion: own.Version, Revive: q.GetOverwrite(),
+	}
+	if put.Bindings = theirs.Bindings; put.Bindings == nil { // The source is below feature level 10.
+		if put.Bindings, err = state.FindBindings(r, cluster, put.Id, put, own.Key); err != nil {
+			return "", nil, err
+		}
 	}
 	if theirs.EndsUnixMs > 0 {
 		put.KeepMs = min(uint64(theirs.EndsUnixMs-now.UnixMs), protocol.MaxKeyKeepMs)
@@ -282,7 +291,7 @@ func (v *Verbs) isSameKey(own state.ClientKey, row *record.StandbyKey) bool {
 	theirs := row.Standby.Key
 	key, err := sealer.OpenKey(own.ID, row.Sealed)
 	return err == nil && v.hasSecret(own, key.Secret) && own.Name == theirs.Name && own.Owner == theirs.Owner && own.Policy == theirs.Policy &&
-		own.Inactive == theirs.Inactive && own.SelfMade == theirs.SelfMade &&
+		own.Inactive == theirs.Inactive && own.SelfMade == theirs.SelfMade && (theirs.Bindings == nil || proto.Equal(own.Bindings, theirs.Bindings)) &&
 		slices.Equal(state.GrantsFromPB(own.Grants), state.GrantsFromPB(theirs.Grants)) &&
 		max(own.DueUnixMs-theirs.EndsUnixMs, theirs.EndsUnixMs-own.DueUnixMs) <= sameEndMs
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -69,7 +70,7 @@ func (v *Verbs) Ticket(ctx context.Context, gateway *access.Principal, q *pb.Key
 	ans.Outcome, ans.Version = pb.KeyTicketAnswer_GIVEN, state.VersionToPB(signer.Checked)
 	ans.Owner, ans.SessionLeftMs = storedOwner(signer.Owner), uint64(signer.left.Milliseconds())
 	for _, g := range signer.Grants { // users and sessions have none that hold by themselves
-		ans.Grants = append(ans.Grants, &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix})
+		ans.Grants = append(ans.Grants, identities.GrantToPB(g))
 	}
 	ans.MinioAccess = signer.Actor != nil && signer.Actor.IsFromMinIO
 	actor := signer.Describe()

@@ -207,6 +207,7 @@ type Command struct {
 	//	*Command_CheckStripes
 	//	*Command_SetNewBuckets
 	//	*Command_NoteFindings
+	//	*Command_BindKey
 	Body isCommand_Body `protobuf_oneof:"body"`
 	// The id of the CA that has issued the sender's certificate, if the command makes
 	// something with which the sender could get another certificate or key.
@@ -1292,6 +1293,15 @@ func (x *Command) GetNoteFindings() *pb.FindingHistory {
 	return nil
 }
 
+func (x *Command) GetBindKey() *BindKey {
+	if x != nil {
+		if x, ok := x.Body.(*Command_BindKey); ok {
+			return x.BindKey
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetByAuthority() []byte {
 	if x != nil {
 		return x.ByAuthority
@@ -1749,6 +1759,10 @@ type Command_NoteFindings struct {
 	NoteFindings *pb.FindingHistory `protobuf:"bytes,1120,opt,name=note_findings,json=noteFindings,proto3,oneof"` // from feature level 8 on
 }
 
+type Command_BindKey struct {
+	BindKey *BindKey `protobuf:"bytes,1330,opt,name=bind_key,json=bindKey,proto3,oneof"` // from feature level 10 on
+}
+
 func (*Command_Bootstrap) isCommand_Body() {}
 
 func (*Command_OpenSession) isCommand_Body() {}
@@ -1958,6 +1972,8 @@ func (*Command_CheckStripes) isCommand_Body() {}
 func (*Command_SetNewBuckets) isCommand_Body() {}
 
 func (*Command_NoteFindings) isCommand_Body() {}
+
+func (*Command_BindKey) isCommand_Body() {}
 
 // Result is what applying one command returned; kept for retries of a session.
 type Result struct {
@@ -3219,7 +3235,7 @@ const file_record_proto_rawDesc = "" +
 	"\frecord.proto\x12\x10ashlar.record.v1\x1a\x13record_backup.proto\x1a\x12record_block.proto\x1a\x13record_bucket.proto\x1a\x11record_cert.proto\x1a\x14record_cluster.proto\x1a\x11record_feed.proto\x1a\x15record_identity.proto\x1a\x10record_key.proto\x1a\x13record_layout.proto\x1a\x16record_lifecycle.proto\x1a\x11record_lock.proto\x1a\x11record_node.proto\x1a\x13record_object.proto\x1a\x13record_prefix.proto\x1a\x12record_quota.proto\x1a\x14record_session.proto\x1a\x15record_snapshot.proto\x1a\x13record_stripe.proto\x1a\x12record_trash.proto\x1a\x13record_upload.proto\x1a\x14record_webhook.proto\x1a\n" +
 	"wire.proto\x1a\x15wire_attributes.proto\x1a\x10wire_block.proto\x1a\x11wire_bucket.proto\x1a\x0fwire_cert.proto\x1a\x12wire_cluster.proto\x1a\x0fwire_feed.proto\x1a\x13wire_identity.proto\x1a\x11wire_import.proto\x1a\x0fwire_lock.proto\x1a\x0fwire_node.proto\x1a\x11wire_object.proto\x1a\x11wire_prefix.proto\x1a\x13wire_snapshot.proto\x1a\x11wire_stripe.proto\x1a\x10wire_trash.proto\x1a\x11wire_upload.proto\x1a\x12wire_webhook.proto\">\n" +
 	"\x05Entry\x125\n" +
-	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xe8;\n" +
+	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xa1<\n" +
 	"\aCommand\x12\x1e\n" +
 	"\vnow_unix_ms\x18\x01 \x01(\x03R\tnowUnixMs\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\tR\arequest\x12\x15\n" +
@@ -3359,7 +3375,9 @@ const file_record_proto_rawDesc = "" +
 	"\fconvert_step\x18\xb6\x02 \x01(\v2\x1d.ashlar.record.v1.ConvertStepH\x00R\vconvertStep\x12F\n" +
 	"\rcheck_stripes\x18\xd4\x02 \x01(\v2\x1e.ashlar.record.v1.CheckStripesH\x00R\fcheckStripes\x12@\n" +
 	"\x0fset_new_buckets\x18\xd5\x02 \x01(\v2\x15.ashlar.v1.NewBucketsH\x00R\rsetNewBuckets\x12A\n" +
-	"\rnote_findings\x18\xe0\b \x01(\v2\x19.ashlar.v1.FindingHistoryH\x00R\fnoteFindings\x12!\n" +
+	"\rnote_findings\x18\xe0\b \x01(\v2\x19.ashlar.v1.FindingHistoryH\x00R\fnoteFindings\x127\n" +
+	"\bbind_key\x18\xb2\n" +
+	" \x01(\v2\x19.ashlar.record.v1.BindKeyH\x00R\abindKey\x12!\n" +
 	"\fby_authority\x18L \x01(\fR\vbyAuthority\x126\n" +
 	"\x06access\x18\xaa\x01 \x01(\v2\x1d.ashlar.record.v1.AccessCheckR\x06access\x12'\n" +
 	"\x05actor\x18\xab\x01 \x01(\v2\x10.ashlar.v1.ActorR\x05actorB\x06\n" +
@@ -3622,32 +3640,33 @@ var file_record_proto_goTypes = []any{
 	(*CheckStripes)(nil),                // 107: ashlar.record.v1.CheckStripes
 	(*pb.NewBuckets)(nil),               // 108: ashlar.v1.NewBuckets
 	(*pb.FindingHistory)(nil),           // 109: ashlar.v1.FindingHistory
-	(*AccessCheck)(nil),                 // 110: ashlar.record.v1.AccessCheck
-	(*pb.Actor)(nil),                    // 111: ashlar.v1.Actor
-	(*pb.CommitAnswer)(nil),             // 112: ashlar.v1.CommitAnswer
-	(*pb.DeleteAnswer)(nil),             // 113: ashlar.v1.DeleteAnswer
-	(*pb.UploadCreateAnswer)(nil),       // 114: ashlar.v1.UploadCreateAnswer
-	(*pb.RegisterAnswer)(nil),           // 115: ashlar.v1.RegisterAnswer
-	(*pb.ClaimsAnswer)(nil),             // 116: ashlar.v1.ClaimsAnswer
-	(*UnreferenceResult)(nil),           // 117: ashlar.record.v1.UnreferenceResult
-	(*DigestResult)(nil),                // 118: ashlar.record.v1.DigestResult
-	(*pb.UndeleteAnswer)(nil),           // 119: ashlar.v1.UndeleteAnswer
-	(*pb.BucketChangeAnswer)(nil),       // 120: ashlar.v1.BucketChangeAnswer
-	(*EmptyTrashResult)(nil),            // 121: ashlar.record.v1.EmptyTrashResult
-	(*pb.SnapshotAnswer)(nil),           // 122: ashlar.v1.SnapshotAnswer
-	(*ScheduleResult)(nil),              // 123: ashlar.record.v1.ScheduleResult
-	(*ExpireResult)(nil),                // 124: ashlar.record.v1.ExpireResult
-	(*PrefixStepResult)(nil),            // 125: ashlar.record.v1.PrefixStepResult
-	(*IdentityResult)(nil),              // 126: ashlar.record.v1.IdentityResult
-	(*Settings)(nil),                    // 127: ashlar.record.v1.Settings
-	(*pb.Counters)(nil),                 // 128: ashlar.v1.Counters
-	(*Suspect)(nil),                     // 129: ashlar.record.v1.Suspect
-	(*Past)(nil),                        // 130: ashlar.record.v1.Past
-	(*BackupPin)(nil),                   // 131: ashlar.record.v1.BackupPin
-	(*Locks)(nil),                       // 132: ashlar.record.v1.Locks
-	(*pb.CodeUse)(nil),                  // 133: ashlar.v1.CodeUse
-	(*pb.WrongParity)(nil),              // 134: ashlar.v1.WrongParity
-	(*pb.AccessRules)(nil),              // 135: ashlar.v1.AccessRules
+	(*BindKey)(nil),                     // 110: ashlar.record.v1.BindKey
+	(*AccessCheck)(nil),                 // 111: ashlar.record.v1.AccessCheck
+	(*pb.Actor)(nil),                    // 112: ashlar.v1.Actor
+	(*pb.CommitAnswer)(nil),             // 113: ashlar.v1.CommitAnswer
+	(*pb.DeleteAnswer)(nil),             // 114: ashlar.v1.DeleteAnswer
+	(*pb.UploadCreateAnswer)(nil),       // 115: ashlar.v1.UploadCreateAnswer
+	(*pb.RegisterAnswer)(nil),           // 116: ashlar.v1.RegisterAnswer
+	(*pb.ClaimsAnswer)(nil),             // 117: ashlar.v1.ClaimsAnswer
+	(*UnreferenceResult)(nil),           // 118: ashlar.record.v1.UnreferenceResult
+	(*DigestResult)(nil),                // 119: ashlar.record.v1.DigestResult
+	(*pb.UndeleteAnswer)(nil),           // 120: ashlar.v1.UndeleteAnswer
+	(*pb.BucketChangeAnswer)(nil),       // 121: ashlar.v1.BucketChangeAnswer
+	(*EmptyTrashResult)(nil),            // 122: ashlar.record.v1.EmptyTrashResult
+	(*pb.SnapshotAnswer)(nil),           // 123: ashlar.v1.SnapshotAnswer
+	(*ScheduleResult)(nil),              // 124: ashlar.record.v1.ScheduleResult
+	(*ExpireResult)(nil),                // 125: ashlar.record.v1.ExpireResult
+	(*PrefixStepResult)(nil),            // 126: ashlar.record.v1.PrefixStepResult
+	(*IdentityResult)(nil),              // 127: ashlar.record.v1.IdentityResult
+	(*Settings)(nil),                    // 128: ashlar.record.v1.Settings
+	(*pb.Counters)(nil),                 // 129: ashlar.v1.Counters
+	(*Suspect)(nil),                     // 130: ashlar.record.v1.Suspect
+	(*Past)(nil),                        // 131: ashlar.record.v1.Past
+	(*BackupPin)(nil),                   // 132: ashlar.record.v1.BackupPin
+	(*Locks)(nil),                       // 133: ashlar.record.v1.Locks
+	(*pb.CodeUse)(nil),                  // 134: ashlar.v1.CodeUse
+	(*pb.WrongParity)(nil),              // 135: ashlar.v1.WrongParity
+	(*pb.AccessRules)(nil),              // 136: ashlar.v1.AccessRules
 }
 var file_record_proto_depIdxs = []int32{
 	1,   // 0: ashlar.record.v1.Entry.commands:type_name -> ashlar.record.v1.Command
@@ -3758,58 +3777,59 @@ var file_record_proto_depIdxs = []int32{
 	107, // 105: ashlar.record.v1.Command.check_stripes:type_name -> ashlar.record.v1.CheckStripes
 	108, // 106: ashlar.record.v1.Command.set_new_buckets:type_name -> ashlar.v1.NewBuckets
 	109, // 107: ashlar.record.v1.Command.note_findings:type_name -> ashlar.v1.FindingHistory
-	110, // 108: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
-	111, // 109: ashlar.record.v1.Command.actor:type_name -> ashlar.v1.Actor
-	7,   // 110: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
-	112, // 111: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
-	113, // 112: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
-	114, // 113: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
-	115, // 114: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
-	116, // 115: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
-	117, // 116: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
-	118, // 117: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
-	3,   // 118: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
-	119, // 119: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
-	120, // 120: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
-	121, // 121: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
-	122, // 122: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
-	123, // 123: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
-	124, // 124: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
-	125, // 125: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
-	126, // 126: ashlar.record.v1.Result.identity:type_name -> ashlar.record.v1.IdentityResult
-	7,   // 127: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
-	7,   // 128: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
-	127, // 129: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
-	7,   // 130: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
-	128, // 131: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
-	7,   // 132: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
-	129, // 133: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
-	127, // 134: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
-	7,   // 135: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
-	7,   // 136: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
-	7,   // 137: ashlar.record.v1.Cluster.limits_changed:type_name -> ashlar.v1.Version
-	7,   // 138: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
-	7,   // 139: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
-	130, // 140: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
-	7,   // 141: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
-	131, // 142: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
-	7,   // 143: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
-	127, // 144: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
-	7,   // 145: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
-	7,   // 146: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
-	132, // 147: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
-	133, // 148: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
-	7,   // 149: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
-	7,   // 150: ashlar.record.v1.Cluster.sessions_ended:type_name -> ashlar.v1.Version
-	7,   // 151: ashlar.record.v1.Cluster.keys_shared:type_name -> ashlar.v1.Version
-	108, // 152: ashlar.record.v1.Cluster.new_buckets:type_name -> ashlar.v1.NewBuckets
-	134, // 153: ashlar.record.v1.Cluster.wrong_parity:type_name -> ashlar.v1.WrongParity
-	135, // 154: ashlar.record.v1.Cluster.access_rules:type_name -> ashlar.v1.AccessRules
-	155, // [155:155] is the sub-list for method output_type
-	155, // [155:155] is the sub-list for method input_type
-	155, // [155:155] is the sub-list for extension type_name
-	155, // [155:155] is the sub-list for extension extendee
-	0,   // [0:155] is the sub-list for field type_name
+	110, // 108: ashlar.record.v1.Command.bind_key:type_name -> ashlar.record.v1.BindKey
+	111, // 109: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
+	112, // 110: ashlar.record.v1.Command.actor:type_name -> ashlar.v1.Actor
+	7,   // 111: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
+	113, // 112: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
+	114, // 113: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
+	115, // 114: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
+	116, // 115: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
+	117, // 116: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
+	118, // 117: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
+	119, // 118: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
+	3,   // 119: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
+	120, // 120: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
+	121, // 121: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
+	122, // 122: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
+	123, // 123: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
+	124, // 124: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
+	125, // 125: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
+	126, // 126: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
+	127, // 127: ashlar.record.v1.Result.identity:type_name -> ashlar.record.v1.IdentityResult
+	7,   // 128: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
+	7,   // 129: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
+	128, // 130: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
+	7,   // 131: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
+	129, // 132: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
+	7,   // 133: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
+	130, // 134: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
+	128, // 135: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
+	7,   // 136: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
+	7,   // 137: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
+	7,   // 138: ashlar.record.v1.Cluster.limits_changed:type_name -> ashlar.v1.Version
+	7,   // 139: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
+	7,   // 140: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
+	131, // 141: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
+	7,   // 142: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
+	132, // 143: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
+	7,   // 144: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
+	128, // 145: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
+	7,   // 146: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
+	7,   // 147: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
+	133, // 148: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
+	134, // 149: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
+	7,   // 150: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
+	7,   // 151: ashlar.record.v1.Cluster.sessions_ended:type_name -> ashlar.v1.Version
+	7,   // 152: ashlar.record.v1.Cluster.keys_shared:type_name -> ashlar.v1.Version
+	108, // 153: ashlar.record.v1.Cluster.new_buckets:type_name -> ashlar.v1.NewBuckets
+	135, // 154: ashlar.record.v1.Cluster.wrong_parity:type_name -> ashlar.v1.WrongParity
+	136, // 155: ashlar.record.v1.Cluster.access_rules:type_name -> ashlar.v1.AccessRules
+	156, // [156:156] is the sub-list for method output_type
+	156, // [156:156] is the sub-list for method input_type
+	156, // [156:156] is the sub-list for extension type_name
+	156, // [156:156] is the sub-list for extension extendee
+	0,   // [0:156] is the sub-list for field type_name
 }
 
 func init() { file_record_proto_init() }
@@ -3944,6 +3964,7 @@ func file_record_proto_init() {
 		(*Command_CheckStripes)(nil),
 		(*Command_SetNewBuckets)(nil),
 		(*Command_NoteFindings)(nil),
+		(*Command_BindKey)(nil),
 	}
 	file_record_proto_msgTypes[2].OneofWrappers = []any{
 		(*Result_Commit)(nil),

@@ -41,7 +41,9 @@ type PutKey struct {
 	UserId   string `protobuf:"bytes,42,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
 	SelfMade bool   `protobuf:"varint,43,opt,name=self_made,json=selfMade,proto3" json:"self_made,omitempty"`
 	// From feature level 9 on, as in Key.
-	OfGateway     bool `protobuf:"varint,1185,opt,name=of_gateway,json=ofGateway,proto3" json:"of_gateway,omitempty"`
+	OfGateway bool `protobuf:"varint,1185,opt,name=of_gateway,json=ofGateway,proto3" json:"of_gateway,omitempty"`
+	// From feature level 10 on, as in KeyInfo.
+	Bindings      *pb.Bindings `protobuf:"bytes,1330,opt,name=bindings,proto3" json:"bindings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -146,6 +148,13 @@ func (x *PutKey) GetOfGateway() bool {
 	return false
 }
 
+func (x *PutKey) GetBindings() *pb.Bindings {
+	if x != nil {
+		return x.Bindings
+	}
+	return nil
+}
+
 // ImportKey adds a key with a given id, or changes it. From feature level 3 on.
 type ImportKey struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -165,9 +174,11 @@ type ImportKey struct {
 	Owner  string `protobuf:"bytes,40,opt,name=owner,proto3" json:"owner,omitempty"`
 	Policy string `protobuf:"bytes,41,opt,name=policy,proto3" json:"policy,omitempty"`
 	// From feature level 4 on, as in KeyInfo. A key that exists must have this user.
-	UserId        string `protobuf:"bytes,42,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
-	SelfMade      bool   `protobuf:"varint,43,opt,name=self_made,json=selfMade,proto3" json:"self_made,omitempty"`
-	Inactive      bool   `protobuf:"varint,44,opt,name=inactive,proto3" json:"inactive,omitempty"`
+	UserId   string `protobuf:"bytes,42,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
+	SelfMade bool   `protobuf:"varint,43,opt,name=self_made,json=selfMade,proto3" json:"self_made,omitempty"`
+	Inactive bool   `protobuf:"varint,44,opt,name=inactive,proto3" json:"inactive,omitempty"`
+	// From feature level 10 on, as in KeyInfo.
+	Bindings      *pb.Bindings `protobuf:"bytes,1330,opt,name=bindings,proto3" json:"bindings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -291,6 +302,13 @@ func (x *ImportKey) GetInactive() bool {
 		return x.Inactive
 	}
 	return false
+}
+
+func (x *ImportKey) GetBindings() *pb.Bindings {
+	if x != nil {
+		return x.Bindings
+	}
+	return nil
 }
 
 // StandbyKey is a key of another cluster that waits for a promotion.
@@ -761,6 +779,59 @@ func (x *RemoveKey) GetMayReturn() bool {
 	return false
 }
 
+// BindKey gives a key from below feature level 10 its bindings, unless it has some by now.
+type BindKey struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Bindings      *pb.Bindings           `protobuf:"bytes,2,opt,name=bindings,proto3" json:"bindings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BindKey) Reset() {
+	*x = BindKey{}
+	mi := &file_record_key_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BindKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BindKey) ProtoMessage() {}
+
+func (x *BindKey) ProtoReflect() protoreflect.Message {
+	mi := &file_record_key_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BindKey.ProtoReflect.Descriptor instead.
+func (*BindKey) Descriptor() ([]byte, []int) {
+	return file_record_key_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *BindKey) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *BindKey) GetBindings() *pb.Bindings {
+	if x != nil {
+		return x.Bindings
+	}
+	return nil
+}
+
 // NoteKeyUses records when keys were used, for people.
 type NoteKeyUses struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -771,7 +842,7 @@ type NoteKeyUses struct {
 
 func (x *NoteKeyUses) Reset() {
 	*x = NoteKeyUses{}
-	mi := &file_record_key_proto_msgTypes[9]
+	mi := &file_record_key_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -783,7 +854,7 @@ func (x *NoteKeyUses) String() string {
 func (*NoteKeyUses) ProtoMessage() {}
 
 func (x *NoteKeyUses) ProtoReflect() protoreflect.Message {
-	mi := &file_record_key_proto_msgTypes[9]
+	mi := &file_record_key_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -796,7 +867,7 @@ func (x *NoteKeyUses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteKeyUses.ProtoReflect.Descriptor instead.
 func (*NoteKeyUses) Descriptor() ([]byte, []int) {
-	return file_record_key_proto_rawDescGZIP(), []int{9}
+	return file_record_key_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *NoteKeyUses) GetUses() []*KeyUse {
@@ -816,7 +887,7 @@ type KeyUse struct {
 
 func (x *KeyUse) Reset() {
 	*x = KeyUse{}
-	mi := &file_record_key_proto_msgTypes[10]
+	mi := &file_record_key_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -828,7 +899,7 @@ func (x *KeyUse) String() string {
 func (*KeyUse) ProtoMessage() {}
 
 func (x *KeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_record_key_proto_msgTypes[10]
+	mi := &file_record_key_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -841,7 +912,7 @@ func (x *KeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
 func (*KeyUse) Descriptor() ([]byte, []int) {
-	return file_record_key_proto_rawDescGZIP(), []int{10}
+	return file_record_key_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *KeyUse) GetId() string {
@@ -896,14 +967,16 @@ type Key struct {
 	// From feature level 10 on (state/key_former.go): the secrets that it has had, the oldest first.
 	FormerSealed [][]byte `protobuf:"bytes,1310,rep,name=former_sealed,json=formerSealed,proto3" json:"former_sealed,omitempty"`
 	// Whether that list has them all. Not set: the key has not changed at feature level 10.
-	HasAllFormer  *bool `protobuf:"varint,1311,opt,name=has_all_former,json=hasAllFormer,proto3,oneof" json:"has_all_former,omitempty"`
+	HasAllFormer *bool `protobuf:"varint,1311,opt,name=has_all_former,json=hasAllFormer,proto3,oneof" json:"has_all_former,omitempty"`
+	// From feature level 10 on, as in KeyInfo.
+	Bindings      *pb.Bindings `protobuf:"bytes,1330,opt,name=bindings,proto3" json:"bindings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_record_key_proto_msgTypes[11]
+	mi := &file_record_key_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -915,7 +988,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_record_key_proto_msgTypes[11]
+	mi := &file_record_key_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -928,7 +1001,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_record_key_proto_rawDescGZIP(), []int{11}
+	return file_record_key_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Key) GetName() string {
@@ -1106,6 +1179,13 @@ func (x *Key) GetHasAllFormer() bool {
 	return false
 }
 
+func (x *Key) GetBindings() *pb.Bindings {
+	if x != nil {
+		return x.Bindings
+	}
+	return nil
+}
+
 // KeyMakers names the user who has given a key its secret, and the makers of the key with which that was done.
 type KeyMakers struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1118,7 +1198,7 @@ type KeyMakers struct {
 
 func (x *KeyMakers) Reset() {
 	*x = KeyMakers{}
-	mi := &file_record_key_proto_msgTypes[12]
+	mi := &file_record_key_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1130,7 +1210,7 @@ func (x *KeyMakers) String() string {
 func (*KeyMakers) ProtoMessage() {}
 
 func (x *KeyMakers) ProtoReflect() protoreflect.Message {
-	mi := &file_record_key_proto_msgTypes[12]
+	mi := &file_record_key_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1143,7 +1223,7 @@ func (x *KeyMakers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyMakers.ProtoReflect.Descriptor instead.
 func (*KeyMakers) Descriptor() ([]byte, []int) {
-	return file_record_key_proto_rawDescGZIP(), []int{12}
+	return file_record_key_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *KeyMakers) GetUserIds() []string {
@@ -1165,7 +1245,7 @@ var File_record_key_proto protoreflect.FileDescriptor
 const file_record_key_proto_rawDesc = "" +
 	"\n" +
 	"\x10record_key.proto\x12\x10ashlar.record.v1\x1a\n" +
-	"wire.proto\x1a\x0ewire_key.proto\x1a\x16wire_replication.proto\"\x8b\x02\n" +
+	"wire.proto\x1a\x0ewire_key.proto\x1a\x16wire_replication.proto\"\xbd\x02\n" +
 	"\x06PutKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12(\n" +
@@ -1177,7 +1257,9 @@ const file_record_key_proto_rawDesc = "" +
 	"\auser_id\x18* \x01(\tR\x06userId\x12\x1b\n" +
 	"\tself_made\x18+ \x01(\bR\bselfMade\x12\x1e\n" +
 	"\n" +
-	"of_gateway\x18\xa1\t \x01(\bR\tofGateway\"\xf0\x02\n" +
+	"of_gateway\x18\xa1\t \x01(\bR\tofGateway\x120\n" +
+	"\bbindings\x18\xb2\n" +
+	" \x01(\v2\x13.ashlar.v1.BindingsR\bbindings\"\xa2\x03\n" +
 	"\tImportKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12(\n" +
@@ -1192,7 +1274,9 @@ const file_record_key_proto_rawDesc = "" +
 	"\x06policy\x18) \x01(\tR\x06policy\x12\x17\n" +
 	"\auser_id\x18* \x01(\tR\x06userId\x12\x1b\n" +
 	"\tself_made\x18+ \x01(\bR\bselfMade\x12\x1a\n" +
-	"\binactive\x18, \x01(\bR\binactive\"U\n" +
+	"\binactive\x18, \x01(\bR\binactive\x120\n" +
+	"\bbindings\x18\xb2\n" +
+	" \x01(\v2\x13.ashlar.v1.BindingsR\bbindings\"U\n" +
 	"\n" +
 	"StandbyKey\x12/\n" +
 	"\astandby\x18\x01 \x01(\v2\x15.ashlar.v1.StandbyKeyR\astandby\x12\x16\n" +
@@ -1231,13 +1315,16 @@ const file_record_key_proto_rawDesc = "" +
 	"\tRemoveKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
-	"may_return\x18\xa1\t \x01(\bR\tmayReturn\";\n" +
+	"may_return\x18\xa1\t \x01(\bR\tmayReturn\"J\n" +
+	"\aBindKey\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12/\n" +
+	"\bbindings\x18\x02 \x01(\v2\x13.ashlar.v1.BindingsR\bbindings\";\n" +
 	"\vNoteKeyUses\x12,\n" +
 	"\x04uses\x18\x01 \x03(\v2\x18.ashlar.record.v1.KeyUseR\x04uses\":\n" +
 	"\x06KeyUse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12 \n" +
 	"\fused_unix_ms\x18\x02 \x01(\x03R\n" +
-	"usedUnixMs\"\xbd\a\n" +
+	"usedUnixMs\"\xef\a\n" +
 	"\x03Key\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12(\n" +
 	"\x06grants\x18\x02 \x03(\v2\x10.ashlar.v1.GrantR\x06grants\x12\x16\n" +
@@ -1270,7 +1357,9 @@ const file_record_key_proto_rawDesc = "" +
 	"\rformer_sealed\x18\x9e\n" +
 	" \x03(\fR\fformerSealed\x12*\n" +
 	"\x0ehas_all_former\x18\x9f\n" +
-	" \x01(\bH\x00R\fhasAllFormer\x88\x01\x01B\x11\n" +
+	" \x01(\bH\x00R\fhasAllFormer\x88\x01\x01\x120\n" +
+	"\bbindings\x18\xb2\n" +
+	" \x01(\v2\x13.ashlar.v1.BindingsR\bbindingsB\x11\n" +
 	"\x0f_has_all_former\"B\n" +
 	"\tKeyMakers\x12\x19\n" +
 	"\buser_ids\x18\x01 \x03(\tR\auserIds\x12\x1a\n" +
@@ -1288,7 +1377,7 @@ func file_record_key_proto_rawDescGZIP() []byte {
 	return file_record_key_proto_rawDescData
 }
 
-var file_record_key_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_record_key_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_record_key_proto_goTypes = []any{
 	(*PutKey)(nil),        // 0: ashlar.record.v1.PutKey
 	(*ImportKey)(nil),     // 1: ashlar.record.v1.ImportKey
@@ -1299,35 +1388,41 @@ var file_record_key_proto_goTypes = []any{
 	(*CheckedObject)(nil), // 6: ashlar.record.v1.CheckedObject
 	(*RotateKey)(nil),     // 7: ashlar.record.v1.RotateKey
 	(*RemoveKey)(nil),     // 8: ashlar.record.v1.RemoveKey
-	(*NoteKeyUses)(nil),   // 9: ashlar.record.v1.NoteKeyUses
-	(*KeyUse)(nil),        // 10: ashlar.record.v1.KeyUse
-	(*Key)(nil),           // 11: ashlar.record.v1.Key
-	(*KeyMakers)(nil),     // 12: ashlar.record.v1.KeyMakers
-	(*pb.Grant)(nil),      // 13: ashlar.v1.Grant
-	(*pb.Version)(nil),    // 14: ashlar.v1.Version
-	(*pb.StandbyKey)(nil), // 15: ashlar.v1.StandbyKey
+	(*BindKey)(nil),       // 9: ashlar.record.v1.BindKey
+	(*NoteKeyUses)(nil),   // 10: ashlar.record.v1.NoteKeyUses
+	(*KeyUse)(nil),        // 11: ashlar.record.v1.KeyUse
+	(*Key)(nil),           // 12: ashlar.record.v1.Key
+	(*KeyMakers)(nil),     // 13: ashlar.record.v1.KeyMakers
+	(*pb.Grant)(nil),      // 14: ashlar.v1.Grant
+	(*pb.Bindings)(nil),   // 15: ashlar.v1.Bindings
+	(*pb.Version)(nil),    // 16: ashlar.v1.Version
+	(*pb.StandbyKey)(nil), // 17: ashlar.v1.StandbyKey
 }
 var file_record_key_proto_depIdxs = []int32{
-	13, // 0: ashlar.record.v1.PutKey.grants:type_name -> ashlar.v1.Grant
-	13, // 1: ashlar.record.v1.ImportKey.grants:type_name -> ashlar.v1.Grant
-	14, // 2: ashlar.record.v1.ImportKey.if_version:type_name -> ashlar.v1.Version
-	15, // 3: ashlar.record.v1.StandbyKey.standby:type_name -> ashlar.v1.StandbyKey
-	2,  // 4: ashlar.record.v1.PutStandbyKey.row:type_name -> ashlar.record.v1.StandbyKey
-	14, // 5: ashlar.record.v1.AccessCheck.at:type_name -> ashlar.v1.Version
-	6,  // 6: ashlar.record.v1.AccessCheck.objects:type_name -> ashlar.record.v1.CheckedObject
-	14, // 7: ashlar.record.v1.RotateKey.if_version:type_name -> ashlar.v1.Version
-	10, // 8: ashlar.record.v1.NoteKeyUses.uses:type_name -> ashlar.record.v1.KeyUse
-	13, // 9: ashlar.record.v1.Key.grants:type_name -> ashlar.v1.Grant
-	14, // 10: ashlar.record.v1.Key.version:type_name -> ashlar.v1.Version
-	14, // 11: ashlar.record.v1.Key.created:type_name -> ashlar.v1.Version
-	14, // 12: ashlar.record.v1.Key.rights_kept_since:type_name -> ashlar.v1.Version
-	12, // 13: ashlar.record.v1.Key.makers:type_name -> ashlar.record.v1.KeyMakers
-	12, // 14: ashlar.record.v1.Key.old_makers:type_name -> ashlar.record.v1.KeyMakers
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	14, // 0: ashlar.record.v1.PutKey.grants:type_name -> ashlar.v1.Grant
+	15, // 1: ashlar.record.v1.PutKey.bindings:type_name -> ashlar.v1.Bindings
+	14, // 2: ashlar.record.v1.ImportKey.grants:type_name -> ashlar.v1.Grant
+	16, // 3: ashlar.record.v1.ImportKey.if_version:type_name -> ashlar.v1.Version
+	15, // 4: ashlar.record.v1.ImportKey.bindings:type_name -> ashlar.v1.Bindings
+	17, // 5: ashlar.record.v1.StandbyKey.standby:type_name -> ashlar.v1.StandbyKey
+	2,  // 6: ashlar.record.v1.PutStandbyKey.row:type_name -> ashlar.record.v1.StandbyKey
+	16, // 7: ashlar.record.v1.AccessCheck.at:type_name -> ashlar.v1.Version
+	6,  // 8: ashlar.record.v1.AccessCheck.objects:type_name -> ashlar.record.v1.CheckedObject
+	16, // 9: ashlar.record.v1.RotateKey.if_version:type_name -> ashlar.v1.Version
+	15, // 10: ashlar.record.v1.BindKey.bindings:type_name -> ashlar.v1.Bindings
+	11, // 11: ashlar.record.v1.NoteKeyUses.uses:type_name -> ashlar.record.v1.KeyUse
+	14, // 12: ashlar.record.v1.Key.grants:type_name -> ashlar.v1.Grant
+	16, // 13: ashlar.record.v1.Key.version:type_name -> ashlar.v1.Version
+	16, // 14: ashlar.record.v1.Key.created:type_name -> ashlar.v1.Version
+	16, // 15: ashlar.record.v1.Key.rights_kept_since:type_name -> ashlar.v1.Version
+	13, // 16: ashlar.record.v1.Key.makers:type_name -> ashlar.record.v1.KeyMakers
+	13, // 17: ashlar.record.v1.Key.old_makers:type_name -> ashlar.record.v1.KeyMakers
+	15, // 18: ashlar.record.v1.Key.bindings:type_name -> ashlar.v1.Bindings
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_record_key_proto_init() }
@@ -1336,14 +1431,14 @@ func file_record_key_proto_init() {
 		return
 	}
 	file_record_key_proto_msgTypes[5].OneofWrappers = []any{}
-	file_record_key_proto_msgTypes[11].OneofWrappers = []any{}
+	file_record_key_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_record_key_proto_rawDesc), len(file_record_key_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -181,6 +181,13 @@ func (w wantedIdentity) plan(ctx context.Context, p *Plan, s *Setup, sdk *client
 		return err
 	}
 	q, differences := identitysetting.Edit(current, w.values)
+	if at := slices.IndexFunc(differences, func(d identitysetting.Change) bool { return d.Setting == identitysetting.Allow.Name }); at >= 0 {
+		q.Identity.Grants = p.keepStoredPrefixes(subject, q.Identity.Grants, current.Grants)
+		differences[at].New = identitysetting.Allow.Describe(q.Identity)
+		if identitysetting.Allow.IsSame(current, q.Identity) {
+			differences = slices.Delete(differences, at, at+1)
+		}
+	}
 	if changes == nil && len(differences) == 0 {
 		return nil
 	}

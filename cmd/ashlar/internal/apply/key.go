@@ -212,7 +212,8 @@ func (k wantedKey) plan(ctx context.Context, p *Plan, s *Setup, c *client.Client
 	if k.isRevoked {
 		return k.planRevocation(ctx, p, operator, q.Id, current)
 	}
-	q.KeepGrants, q.Owner = k.grants == nil, k.owner
+	k.grants = p.keepStoredPrefixes(Change{Kind: "key", Name: k.name}, k.grants, current.GetGrants())
+	q.Grants, q.KeepGrants, q.Owner = k.grants, k.grants == nil, k.owner
 	if k.policy != nil && report.PolicyText(*k.policy) != report.PolicyText(current.GetPolicy()) {
 		q.Policy = k.policy
 	}

@@ -8,7 +8,7 @@ import (
 func TestLiteralValuesAreNamed(t *testing.T) {
 	w := startWorld(t)
 	for file, want := range map[string]string{
-		`users: {ann: {allow: "all:home/ann/*"}}`:                                                                              `"ann/*"`,
+		`users: {ann: {allow: "all:home/*/ann"}}`:                                                                              `"*/ann"`,
 		"groups:\n  staff:\n    allow: all:home/a\n      read:docs":                                                            `"a read:docs"`,
 		`keys: {app: {allow: "all:home/a/, read:docs"}}`:                                                                       `"a/, read:docs"`,
 		`buckets: {docs: {lifecycle: [{prefix: logs/*, expire-after: 1d}]}}`:                                                   `"logs/*"`,

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -40,5 +41,5 @@ func ParseKeyTime(input string) (uint64, error) {
 // prefix, as in read:photos.
 func ParseGrant(text string) (*pb.Grant, error) {
 	g, err := access.ParseGrant(text)
-	return &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix}, err
+	return identities.GrantToPB(g), err
 }

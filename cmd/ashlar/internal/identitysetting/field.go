@@ -86,7 +86,8 @@ func (f *Field) Describe(x *pb.Identity) string {
 	return strings.Join(texts, " ")
 }
 
-func (f *Field) isSame(a, b *pb.Identity) bool {
+// IsSame reports whether two identities have the same value in this field.
+func (f *Field) IsSame(a, b *pb.Identity) bool {
 	if f.Shape != List {
 		return f.Describe(a) == f.Describe(b) && len(f.get(a)) == len(f.get(b))
 	}
@@ -189,7 +190,7 @@ func Edit(x *pb.Identity, values []Value) (q *pb.IdentityPutRequest, changes []C
 		switch {
 		case f.Shape == Secret && change.Old == change.New && len(v.texts) > 0:
 			change.New = "(another secret)"
-		case f.isSame(q.Identity, next.Identity): // Another text would cancel jobs, even if only its white space differs.
+		case f.IsSame(q.Identity, next.Identity): // Another text would cancel jobs, even if only its white space differs.
 			continue
 		}
 		q, changes = next, append(changes, change)

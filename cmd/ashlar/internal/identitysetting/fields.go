@@ -102,7 +102,8 @@ var ClientSecret = &Field{
 	},
 }
 
-var allow = &Field{
+// Allow is the field for grants.
+var Allow = &Field{
 	Name: "allow", Label: "permissions", Usage: "permissions to grant, as `VERBS:PLACE`", Shape: List,
 	Hint: "One in each line, such as `read,list:docs/2026/` or `all:*`.",
 	warn: func(text string) []string { return literal.WarnOfGrants(text) },
@@ -114,7 +115,7 @@ var allow = &Field{
 			if err != nil {
 				return err
 			}
-			q.Identity.Grants = append(q.Identity.Grants, &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix})
+			q.Identity.Grants = append(q.Identity.Grants, identities.GrantToPB(g))
 		}
 		return nil
 	},

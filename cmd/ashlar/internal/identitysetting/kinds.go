@@ -38,19 +38,19 @@ type Kind struct {
 var (
 	Users = &Kind{
 		Kind: identities.User, Plural: "users", About: "A user is a person, whose keys have the rights of the user and of its groups.",
-		Fields:  []*Field{name, description, groups, allow, attach, Inline(DefaultInline), disabled},
+		Fields:  []*Field{name, description, groups, Allow, attach, Inline(DefaultInline), disabled},
 		Columns: []*Field{groups}, HasSessions: true,
 		Deleting: "Its keys, STS sessions and running jobs end at once. No object is deleted.",
 	}
 	Groups = &Kind{
 		Kind: identities.Group, Plural: "groups", About: "A group gives its rights to its members.",
-		Fields:  []*Field{name, description, allow, attach, Inline(DefaultInline), mirror, disabled},
+		Fields:  []*Field{name, description, Allow, attach, Inline(DefaultInline), mirror, disabled},
 		Columns: []*Field{mirror}, UsedBy: "members",
 		Deleting: "Its members must leave it first.",
 	}
 	Roles = &Kind{
 		Kind: identities.Role, Plural: "roles", About: "A role gives temporary credentials with its rights to the principals that its trust policy names.",
-		Fields:  []*Field{description, trust, allow, attach, Inline(DefaultInline), maxSession, disabled},
+		Fields:  []*Field{description, trust, Allow, attach, Inline(DefaultInline), maxSession, disabled},
 		Columns: []*Field{maxSession}, HasSessions: true,
 		Deleting: "Its STS sessions and their running jobs end at once.",
 	}
@@ -77,7 +77,7 @@ var All = []*Kind{Providers, Policies, Groups, Roles, Users}
 func (k *Kind) Name() string { return identities.KindName(k.Kind) }
 
 // HasRights reports whether the kind has grants and policies.
-func (k *Kind) HasRights() bool { return slices.Contains(k.Fields, allow) }
+func (k *Kind) HasRights() bool { return slices.Contains(k.Fields, Allow) }
 
 // FieldsOf returns the fields of the kind, and one for each further inline policy of x.
 func (k *Kind) FieldsOf(x *pb.Identity) []*Field {

@@ -94,11 +94,12 @@ func WarnOfPattern(text string) []string {
 func WarnOfGrants(texts ...string) (warnings []string) {
 	for _, text := range texts {
 		g, _ := access.ParseGrant(text) // The caller reports that error.
-		if second := findGrant(g.Prefix); second != "" {
+		path := strings.TrimSuffix(g.Path(), "*")
+		if second := findGrant(path); second != "" {
 			warnings = append(warnings, fmt.Sprintf("the prefix %s is taken literally: %s is a part of it, and allows nothing; give each permission by itself",
-				protocol.Quote(g.Prefix), protocol.Quote(second)))
+				protocol.Quote(path), protocol.Quote(second)))
 		} else {
-			warnings = append(warnings, WarnOfPrefix(g.Prefix)...)
+			warnings = append(warnings, WarnOfPrefix(path)...)
 		}
 	}
 	return warnings

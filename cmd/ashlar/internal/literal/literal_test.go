@@ -12,7 +12,7 @@ func TestWarnings(t *testing.T) {
 	}{
 		{func(text string) []string { return WarnOfGrants(text) }, map[string]string{
 			"all:*": "", "admin": "", "read,list:docs/My Files/": "", "all:docs/at 10:30/": "",
-			"all:home/ann/*": "not a wildcard", "all:home/*/x": "not a wildcard", "all:home/${aws:username}/": "variables",
+			"all:home/ann/*": "", "all:home/*.jpg": "not a wildcard", "all:home/*/x": "not a wildcard", "all:home/${aws:username}/": "variables",
 			"all:home/a/, read:docs": `"read:docs" is a part`, "all:home/a read,list:docs": `"read,list:docs" is a part`, "all:home/a,identity": `"identity"`,
 			"all:home/a/,docs/b/": "not a list", "all:home/a/ docs": "not a list", "all:home/a/ ": "space", "all:home//a": "first folder",
 		}},

@@ -131,7 +131,7 @@ func (x Identity) Rights() []string {
 func DescribeGrants(grants []*pb.Grant) []string {
 	texts := []string{}
 	for _, g := range grants {
-		texts = append(texts, access.Grant{Verbs: access.Verbs(g.GetVerbs()), Bucket: g.GetBucket(), Prefix: g.GetPrefix()}.String())
+		texts = append(texts, identities.GrantFromPB(g).String())
 	}
 	return texts
 }

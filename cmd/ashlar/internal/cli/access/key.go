@@ -48,7 +48,8 @@ func keyCreateCommand(a *app.App) *cobra.Command {
 		Short: "Create an access key, and show its secret once",
 		Long: "create makes a key. No command shows its secret again, so store it now.\n\n" +
 			"--allow says what the key may do. Repeat it for more. The verbs are read, write, delete, list, or\n" +
-			"all of these. PLACE is a bucket, BUCKET/PREFIX, or * for all buckets. Admin keys, made with\n" +
+			"all of these. PLACE is a bucket, or * for all buckets. BUCKET/NAME is that object and that folder,\n" +
+			"BUCKET/NAME/ only the folder, and BUCKET/PREFIX* all names that begin with PREFIX. Admin keys, made with\n" +
 			"--allow admin, may do everything.\n\n" +
 			"These verbs are not part of all: purge (delete a version by its id), retain (set object locks), bypass\n" +
 			"(override governance mode), configure (policy, versioning, object lock and lifecycle of a bucket), and\n" +

@@ -15,7 +15,7 @@ import (
 
 func keySetCommand(a *app.App) *cobra.Command {
 	var rights keyRights
-	var inactive bool
+	var inactive, rebind bool
 	cmd := &cobra.Command{
 		Use: "set ID|NAME", Short: "Change what a key may do", Args: cobra.ExactArgs(1),
 		Long: "set changes what you give and keeps the rest, also the secret. --allow replaces all grants of the key.\n\n" +
@@ -31,9 +31,10 @@ func keySetCommand(a *app.App) *cobra.Command {
 			if config.IsGiven(cmd, "inactive") {
 				q.Inactive = &inactive
 			}
-			keepsRest := q.KeepName && q.KeepGrants && q.Owner == nil && q.Policy == nil
+			q.Rebind = rebind
+			keepsRest := q.KeepName && q.KeepGrants && q.Owner == nil && q.Policy == nil && !rebind
 			if keepsRest && q.Inactive == nil {
-				return protocol.Errorf(protocol.InvalidArgument, "nothing to change; give one of --allow, --name, --owner, --policy, --inactive")
+				return protocol.Errorf(protocol.InvalidArgument, "nothing to change; give one of --allow, --name, --owner, --policy, --inactive, --rebind")
 			}
 			return withGrants(cmd, a, q.Grants, func(ctx context.Context, c *admin.Client) error {
 				if q.Id, err = findKeyID(ctx, a, c, args[0]); err != nil {
@@ -64,5 +65,6 @@ func keySetCommand(a *app.App) *cobra.Command {
 	}
 	rights.bindChangeable(cmd)
 	cmd.Flags().BoolVar(&inactive, "inactive", false, "refuse this key of a user until --inactive=false")
+	cmd.Flags().BoolVar(&rebind, "rebind", false, "let the key reach the buckets that it names, also those that have got another owner since")
 	return cmd
 }

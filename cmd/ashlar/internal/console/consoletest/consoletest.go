@@ -26,6 +26,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -149,7 +150,7 @@ func (c *Console) CreateKeyAs(q *pb.KeyCreateRequest, grants ...string) access.K
 	for _, text := range grants {
 		g, err := access.ParseGrant(text)
 		Must(c.t, err)
-		q.Grants = append(q.Grants, &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix})
+		q.Grants = append(q.Grants, identities.GrantToPB(g))
 	}
 	made, err := admin.New(c.Client).CreateKey(c.t.Context(), q)
 	Must(c.t, err)

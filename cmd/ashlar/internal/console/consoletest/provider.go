@@ -42,7 +42,7 @@ func (p *Provider) Mirror(group string, grants ...string) {
 	for _, text := range grants {
 		g, err := access.ParseGrant(text)
 		Must(t, err)
-		row.Grants = append(row.Grants, &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix})
+		row.Grants = append(row.Grants, identities.GrantToPB(g))
 	}
 	_, err := admin.New(p.console.Client).PutIdentity(t.Context(), &pb.IdentityPutRequest{Identity: row})
 	Must(t, err)

@@ -9,6 +9,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/literal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -137,8 +138,8 @@ func readChosenGrant(r *web.Request) ([]*pb.Grant, error) {
 	if err != nil {
 		return nil, err
 	}
-	g.Bucket, g.Prefix = readTrimmed(r, "bucket"), r.PostFormValue("prefix")
-	return []*pb.Grant{{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix}}, g.Check()
+	g = access.Grant{Verbs: g.Verbs, Bucket: readTrimmed(r, "bucket")}.WithPath(r.PostFormValue("prefix"))
+	return []*pb.Grant{identities.GrantToPB(g)}, g.Check()
 }
 
 // parseGrants parses one permission per line. Trailing spaces are kept, because trimming them would shorten a prefix

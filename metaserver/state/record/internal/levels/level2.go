@@ -3,7 +3,7 @@ package levels
 // bodies2 has the commands of feature level 2: first what has changed in those of level 1, then the new ones.
 //
 // The release with feature level 2 stores PutKey.grants and EmptyTrash.next_version including any unknown fields, so
-// these must not be filtered. Grant and Version therefore cannot get new fields.
+// these must not be filtered. So Version cannot get new fields, and apply must itself ignore those of a key's Grant.
 var bodies2 = bodies1.with(fields{
 	// commit
 	13: {

@@ -68,7 +68,7 @@ var bodies4 = bodies3.with(fields{
 	402: {
 		1: {
 			1: nil, 2: nil, 3: nil, 4: nil, 5: nil, 6: nil, 7: meta3, 8: nil, 9: nil, 10: nil, 11: nil, 12: nil, 13: nil,
-			14: nil, 20: nil, 21: {1: nil, 2: nil}, 22: nil, 23: nil, 30: nil, 31: nil,
+			14: nil, 20: {1: nil, 2: nil, 3: nil}, 21: {1: nil, 2: nil}, 22: nil, 23: nil, 30: nil, 31: nil,
 			32: {1: nil, 2: nil, 3: nil, 4: nil, 5: nil, 6: nil, 7: nil}, 40: {1: nil, 2: nil, 3: nil}, 50: nil, 51: nil,
 			60: {1: nil, 2: nil, 3: nil}, 61: nil, 62: nil, 63: nil,
 			70: {1: nil, 2: nil, 3: nil, 4: nil, 5: nil, 6: nil, 7: nil, 8: nil, 9: nil, 10: nil, 11: nil, 12: nil, 13: nil},

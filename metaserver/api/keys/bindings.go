@@ -1,0 +1,81 @@
+package keys
+
+import (
+	"cmp"
+	"context"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/ashlar/ashlar/internal/security/identities"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// This file binds the buckets that keys name to their owners (state/key_bindings.go).
+
+func (v *Verbs) bindNew(ctx context.Context, put *record.PutKey) error {
+	return v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, cluster *record.Cluster, _ state.KeyTimes) (err error) {
+		put.Bindings, err = state.FindBindings(r, cluster, put.Id, put, nil)
+		return err
+	})
+}
+
+// bindImported gives cmd its bindings, and reports whether the request changes those of old, which is empty for a new key.
+func bindImported(r state.Reader, cluster *record.Cluster, q *pb.KeyImportRequest, cmd *record.ImportKey, old *record.Key) (isRebound bool, err error) {
+	kept := old
+	if q.GetRebind() {
+		kept = nil
+	}
+	cmd.Bindings, err = state.FindBindings(r, cluster, cmd.Id, cmd, kept)
+	return q.GetRebind() && !proto.Equal(cmd.Bindings, old.GetBindings()), err
+}
+
+// checkIDIsFree refuses a new key without a user that policies would take for a former user.
+func checkIDIsFree(r state.Reader, cmd *record.ImportKey) error {
+	user := &pb.Identity{Kind: identities.User, Owner: cmp.Or(cmd.Owner, protocol.DefaultOwner), Name: cmd.Id}
+	if isReserved, err := state.IsNameReserved(r, user); err != nil || !isReserved || cmd.UserId != "" {
+		return err
+	}
+	place, err := state.FindPolicyThatAdmits(r, user)
+	if place == nil || err != nil {
+		return err
+	}
+	return protocol.Errorf(protocol.Conflict, "%s still admits a former %s, and a key with this id would inherit that; first remove the name from that policy",
+		place.Title, identities.Title(user))
+}
+
+// BindOld binds the keys from below feature level 10 to the present owners of the buckets that they name. It reports
+// whether all keys are bound. Only the leader can do so.
+func (v *Verbs) BindOld(ctx context.Context) (isDone bool, err error) {
+	for after, more := "", true; more; {
+		var commands []*record.BindKey
+		err := v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, cluster *record.Cluster, _ state.KeyTimes) (err error) {
+			var page []state.ClientKey
+			if isDone = cluster.GetSettings().GetFeatureLevel() >= 10; !isDone {
+				return nil
+			}
+			if page, more, err = state.ListKeysIf(r, after, protocol.MaxListPage, state.ClientKey.NeedsBindings); err != nil {
+				return err
+			}
+			for _, k := range page {
+				bindings, err := state.FindBindings(r, cluster, k.ID, k.Key, nil)
+				if err != nil {
+					return err
+				}
+				after, commands = k.ID, append(commands, &record.BindKey{Id: k.ID, Bindings: bindings})
+			}
+			return nil
+		})
+		if err != nil || !isDone {
+			return false, err
+		}
+		for _, bind := range commands {
+			if _, err := v.cfg.Propose(ctx, &record.Command{Body: &record.Command_BindKey{BindKey: bind}}); err != nil {
+				return false, err
+			}
+		}
+	}
+	return true, nil
+}
