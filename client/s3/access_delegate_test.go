@@ -545,7 +545,7 @@ func testFacts(_ *testing.T, g *granted) {
 		g.responses(g.anonymous("GET", name, "", "X-Forwarded-For", "10.0.0.1", "Forwarded", "for=192.0.2.7"), 403, "AccessDenied")
 		g.responses(g.anonymous("GET", name, "", "X-Forwarded-For", strings.Repeat("10.0.0.1, ", 200)+"192.0.2.7"), 403, "AccessDenied")
 	}
-	g.responses(g.anonymous("GET", "/facts/private", "", "Forwarded", "for=unknown"), 403, "AccessDenied")
+	g.responses(proxied.anonymous("GET", "/facts/private", "", "X-Forwarded-For", "unknown, 10.0.0.1"), 200, "") // as Squid sends it
 	g.responses(secure.anonymous("GET", "/facts/tls", ""), 200, "")
 	g.responses(g.anonymous("GET", "/facts/page", "", "Referer", "https://example.org/a"), 200, "")
 	g.responses(g.anonymous("GET", "/facts/page", ""), 403, "AccessDenied")

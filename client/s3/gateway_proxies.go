@@ -50,10 +50,8 @@ func (p Proxies) ClientOf(r *http.Request) (netip.Addr, bool) {
 const maxUnverifiedClients = 8
 
 // UnverifiedClients returns the addresses that r's forwarding headers name, and for which none of the proxies vouches.
-// They may be true or forged, so they can only restrict the request. "unknown" stands for whatever is not an address, or
-// exceeds the limit.
+// They may be true or forged, so they can only restrict the request.
 func (p Proxies) UnverifiedClients(r *http.Request) (clients []string) {
-	const unknown = "unknown"
 	lists := [][]string{forwardedValues(r.Header, "X-Forwarded-For", "for")}
 	if _, isVouchedFor := p.ClientOf(r); isVouchedFor {
 		_, hops := p.findClient(r.Header)
@@ -63,15 +61,10 @@ func (p Proxies) UnverifiedClients(r *http.Request) (clients []string) {
 		lists = append(lists, forwardedValues(r.Header, "", "for"), r.Header["X-Real-Ip"])
 	}
 	for _, list := range lists {
-		if excess := len(list) - maxUnverifiedClients; excess > 0 {
-			list = list[excess:] // Proxies append.
-			clients = append(clients, unknown)
-		}
-		for _, text := range list {
+		// Proxies append, so a client cannot push its own address out of the last ones.
+		for _, text := range list[max(len(list)-maxUnverifiedClients, 0):] {
 			if address := parseAddress(text); address.IsValid() {
 				clients = append(clients, address.String())
-			} else if text != "" {
-				clients = append(clients, unknown)
 			}
 		}
 	}
