@@ -29,7 +29,7 @@ import (
 func TestIssuedCertificate(t *testing.T) {
 	dir, files := t.TempDir(), t.TempDir()
 	ca := servers.WriteAuthority(t, dir)
-	meta := servers.StartMeta(t, metaserver.Config{Dir: dir, Bootstrap: true})
+	meta := servers.StartMeta(t, metaserver.Config{Dir: dir, Bootstrap: true, NoRequireKeys: true})
 	t.Cleanup(func() { servers.Close(t, meta) })
 	logIn := func(role trust.Roles) *client.Client {
 		key, _ := join.NewKey()
@@ -46,6 +46,18 @@ func TestIssuedCertificate(t *testing.T) {
 		return c
 	}
 	cluster, file, bundle := logIn(trust.Admin), filepath.Join(files, "https.pem"), filepath.Join(files, "ca.pem")
+	t.Run("a disk that was erased gets no new key", func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "https.pem")
+		c, _ := NewIssuedCertificate(nil, file, nil, slog.New(slog.DiscardHandler))
+		for _, isSaved := range []bool{true, false} {
+			if err := c.renew(t.Context(), cluster); err != nil {
+				t.Fatal(err)
+			}
+			if err := os.Remove(file); (err == nil) != isSaved {
+				t.Errorf("the file must exist: %v; %v", isSaved, err)
+			}
+		}
+	})
 	hosts := []string{"Host1", "0.0.0.0", "192.0.2.1", "s3.example.com", "*.s3.example.com"}
 	open := func(hosts ...string) *IssuedCertificate {
 		c, err := NewIssuedCertificate(hosts, file, nil, slog.New(slog.DiscardHandler))
