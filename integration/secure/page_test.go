@@ -126,6 +126,8 @@ func (p *page) serve(name string, on *machines.Machine, command string) (kill fu
 
 // TestPage does what the page says, to the letter but for the addresses: from nothing to six machines.
 func TestPage(t *testing.T) {
+	// Otherwise a client is refused for its missing key, before its role counts.
+	t.Setenv("ASHLAR_METASERVER_REQUIRE_KEYS", "false")
 	ctx := begin(t)
 	hosts, addresses := map[string]*machines.Machine{}, map[string]string{}
 	p := openPage(t, ctx, "../../docs/reference/own-ca.md", hosts, addresses)
