@@ -92,6 +92,17 @@ import (
 //	   new layouts spread the copies in a zone over its machines (layout_table.go)
 //	   the restore of a deleted bucket spares an old version that a client has made current meanwhile (version_restore.go)
 //	10 a member that does not support it is refused, as at every level
+//	   keys and webhooks are bound to the owners of the buckets that they name (key_bindings.go, webhook_apply.go)
+//	   a grant can be for an object and its folder (key_import.go)
+//	   former names of users and roles are reserved, and a provider with users keeps its issuer (identity_names.go)
+//	   keys remember their former secrets (key_former.go), and can lose a secret with the source of a second site (key_apply.go)
+//	   a join token ends with the key or the login that has made it (cert_jointoken.go)
+//	   revoking all sessions is recorded even without an epoch (identity_revoke.go)
+//	   the removal of a node revokes its certificates, and the logins of its machine (node_revoke.go)
+//	   a replica counts as a bucket with access rules, because its source's Deny statements apply (access_guard.go)
+//	   events name the client of a gateway (feed_write.go)
+//	   a deleted bucket leaves no weak redundancy to its name (bucket_codewrites.go)
+//	   versions of a name that the restore of a deleted bucket has not finished cannot be deleted by id (version_restore.go)
 const FeatureLevel = 10
 
 // Level returns the current feature level; 0 before Bootstrap.
