@@ -209,7 +209,7 @@ func TestAForgottenGatewayNeedsANewToken(t *testing.T) {
 	id := "$(hostname)/" + j.hosts["web"].Address + ":7480"
 	j.awaitSuccess("ashlar stat ashlar.s3/gateway/" + id)
 	j.kills["web"]()
-	j.must("ashlar cp ashlar.s3/gateway/" + id + " ashlar.s3/gateway/moved/10.0.0.1:7480")
+	j.must("ashlar cp ashlar://ashlar.s3/gateway/" + id + " ashlar://ashlar.s3/gateway/moved/10.0.0.1:7480")
 	j.must("ashlar s3 forget moved/10.0.0.1:7480 2>&1 | grep 'stays valid'")
 	j.must("ashlar s3 forget " + id + " 2>&1 | grep 'is revoked'")
 	j.wantRefused("", "was revoked")
