@@ -194,9 +194,9 @@ func startRoles(b *bed, binary string) {
 func findToken(printed, command string) string {
 	for line := range strings.Lines(printed) {
 		words := strings.Fields(line)
-		at := slices.Index(words, "--token")
+		at := strings.Index(line, "ashlar-join.")
 		if slices.Contains(words, command) && at > 0 && strings.HasSuffix(line, "\n") {
-			return words[at+1]
+			return strings.Fields(line[at:])[0]
 		}
 	}
 	return ""

@@ -83,6 +83,10 @@ func (h *Host) useShippedSettings() error {
 func (d *separateRoles) findLine(command string) []string {
 	for line := range strings.Lines(d.invitation) {
 		words := strings.Fields(line)
+		if len(words) > 0 && strings.Contains(words[0], "_TOKEN=") {
+			_, token, _ := strings.Cut(words[0], "=")
+			words = append(words[1:], "--token", token)
+		}
 		at := slices.Index(words, command)
 		if at > 0 && words[0] == "ashlar" && slices.Contains(words, "--token") {
 			return words[at+1:]

@@ -86,7 +86,7 @@ func TestConsoleBeyondLoopback(t *testing.T) {
 	testTokenEndsWithKey(t, m, browser, first.Console)
 	browser.Jar, _ = cookiejar.New(nil)
 	expect(t, postForm(t, browser, first.Console, "/signin", createLink(t, m, first.Console)), "200 OK /\n")
-	expect(t, postForm(t, browser, first.Console, "/cluster/add", nil), "200 OK", "--token", "Stay signed in")
+	expect(t, postForm(t, browser, first.Console, "/cluster/add", nil), "200 OK", "ASHLAR_SERVER_TOKEN=ashlar-join", "Stay signed in")
 	ans, err := browser.Get("http://" + m.Address + ":7490/signin")
 	must(t, err)
 	defer ans.Body.Close()
@@ -114,7 +114,7 @@ func testTokenEndsWithKey(t *testing.T, m *Machine, browser http.Client, console
 		return ids
 	}
 	before := listTokens()
-	expect(t, postForm(t, browser, console, "/cluster/add", nil), "200 OK", "--token", "It expires if the key")
+	expect(t, postForm(t, browser, console, "/cluster/add", nil), "200 OK", "ASHLAR_SERVER_TOKEN=ashlar-join", "It expires if the key")
 	made := slices.DeleteFunc(listTokens(), func(id string) bool { return slices.Contains(before, id) })
 	m.Run("key", "revoke", key.ID)
 	if after := listTokens(); len(made) != 1 || slices.Contains(after, made[0]) {

@@ -157,7 +157,40 @@ func TestARemovedMachineOpensNothing(t *testing.T) {
 	one.AwaitSuccess("node", "remove", "--machine", "two")
 	awaitRefused(one, login, endpoint, "its machine was removed")
 	awaitRefusal(one, "its machine was removed", withCertificate(login, endpoint, "token", "create")...)
-	expect(t, two.Refused(line...), "was removed")
+	// Either its blockservers or its login are refused first.
+	refusal := two.Refused(line...)
+	t.Log(refusal)
+	if !strings.Contains(refusal, "was removed") {
+		expect(t, refusal, "does not accept this machine any more")
+	}
+}
+
+// The machine still has the CA, and logs in with it before it learns of its removal.
+func TestALostMachineThatReturnsKeepsNoLogin(t *testing.T) {
+	all := newMachines(t, "one", "two")
+	t.Parallel()
+	one, two := all[0], all[1]
+	one.Start("a", "b", "--listen", one.Address, "--zone", "one")
+	line := []string{"a", "--listen", two.Address, "--zone", "two"}
+	two.Start(append(line, one.JoinWords()...)...)
+	awaitRoles(one, "[two] one one")
+	awaitLoginDisk(two, "a")
+	login := keepCopy(two, "a/login.pem")
+	two.Kill()
+	one.AwaitSuccess("node", "remove", "--machine", "two")
+	awaitRefused(one, login, one.Address+":7400", "its machine was removed")
+
+	two.Launch(line...)
+	wait.Until(t, "the machine ends", func() bool { return !two.IsRunning() })
+	expect(t, two.Log(), "this machine was removed")
+	if keys := listPrivateKeys(filepath.Join(two.Dir, "a")); len(keys) > 0 {
+		t.Errorf("the removed machine keeps %q", keys)
+	}
+	shared := listPrivateKeys(filepath.Join(two.Dir, "home"))
+	if len(shared) != 1 {
+		t.Fatalf("the logins for commands are %q", shared)
+	}
+	awaitRefused(one, shared[0], one.Address+":7400", "was revoked")
 }
 
 func TestRemovedRolesOpenNothing(t *testing.T) {

@@ -87,6 +87,7 @@ func (a *applier) putJoinToken(q *record.PutJoinToken) *record.Result {
 		a.delete(key)
 	}
 	t := &record.JoinToken{Role: q.Role, SecretHash: q.SecretHash, Uses: q.Uses, MadeBy: certificateID(a.asked.certificate), MadeWith: a.asked.maker()}
+	t.MadeByLogin = a.findLoginOfSender()
 	t.DueUnixMs, t.DueElapsedMs = a.dueAfter(q.KeepMs)
 	a.store(key, t)
 	a.takeVersion()

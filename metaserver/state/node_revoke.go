@@ -1,7 +1,9 @@
 package state
 
 import (
+	"bytes"
 	"slices"
+	"strings"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -22,7 +24,7 @@ func (a *applier) revokeWithNode(q *record.RemoveNode) error {
 		ids = append(ids, protocol.NodeLogins(protocol.ID(named.Identity)))
 	}
 	// These rows are not in the command's estimate, because that decides which commands lower levels refuse.
-	if !a.hasRoom(len(ids) + forgetAtOnce + 2*fewRows + maxLayouts) {
+	if !a.hasRoom(len(ids) + protocol.MaxJoinTokens + forgetAtOnce + 2*fewRows + maxLayouts) {
 		return protocol.Errorf(protocol.Busy, "the log entry is full; send the request again")
 	}
 	if a.cluster.Revoked >= protocol.MaxRevoked {
@@ -38,7 +40,22 @@ func (a *applier) revokeWithNode(q *record.RemoveNode) error {
 			a.addRevocation(id[:])
 		}
 	}
+	a.removeJoinTokens(func(t *record.JoinToken) bool {
+		return slices.ContainsFunc(ids, func(id protocol.ID) bool { return bytes.Equal(t.MadeByLogin, id[:]) })
+	})
 	return nil
+}
+
+// findLoginOfSender returns protocol.NodeLogins for the node that the sender's login names; nil if it names none.
+func (a *applier) findLoginOfSender() []byte {
+	name, _, _ := strings.Cut(a.asked.certificate, " ")
+	text, isLogin := strings.CutPrefix(name, "admin/")
+	identity, err := protocol.ParseID(text)
+	if a.level() < 10 || !isLogin || err != nil {
+		return nil
+	}
+	id := protocol.NodeLogins(identity)
+	return id[:]
 }
 
 // listNodesOfEndingLogins returns the nodes whose logins end with the removal of n: none, n, or the newest nodes that

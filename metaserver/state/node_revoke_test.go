@@ -31,8 +31,17 @@ func TestARemovalRevokesWhatTheNodeHolds(t *testing.T) {
 				register.GetRegister().Machine, register.ByCertificate = machine, fmt.Sprintf("block/id %x", idOf(fmt.Sprint(i)))
 				m.mustApply(register)
 			}
+			m.mustApply(&record.Command{
+				ByCertificate: fmt.Sprintf("admin/%x %x", numberedID("node", 1), idOf("login")),
+				Body: &record.Command_PutJoinToken{PutJoinToken: &record.PutJoinToken{
+					Id: []byte("token id"), Role: "admin", SecretHash: make([]byte, 32), KeepMs: 1000, Uses: 1,
+				}},
+			})
 			for _, node := range c.removed {
 				m.mustApply(&record.Command{Body: &record.Command_RemoveNode{RemoveNode: &record.RemoveNode{Node: node, AcceptLoss: true, EndsLogins: c.endsLogins}}})
+			}
+			if tokens, err := state.JoinTokens(m.table); err != nil || (len(tokens) == 0) != (len(c.logins) > 0) {
+				t.Errorf("a token must end with the login that has made it; %d are left: %v", len(tokens), err)
 			}
 			var want []protocol.ID
 			for _, node := range c.certificates {

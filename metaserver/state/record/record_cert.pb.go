@@ -232,8 +232,10 @@ type JoinToken struct {
 	DueElapsedMs int64 `protobuf:"varint,6,opt,name=due_elapsed_ms,json=dueElapsedMs,proto3" json:"due_elapsed_ms,omitempty"`
 	// The id of the certificate, and the client's key, with which the token was made. When
 	// one of them is revoked, the token ends.
-	MadeBy        []byte `protobuf:"bytes,7,opt,name=made_by,json=madeBy,proto3" json:"made_by,omitempty"`
-	MadeWith      string `protobuf:"bytes,8,opt,name=made_with,json=madeWith,proto3" json:"made_with,omitempty"`
+	MadeBy   []byte `protobuf:"bytes,7,opt,name=made_by,json=madeBy,proto3" json:"made_by,omitempty"`
+	MadeWith string `protobuf:"bytes,8,opt,name=made_with,json=madeWith,proto3" json:"made_with,omitempty"`
+	// From feature level 10 on: if that certificate is a login that names a node, the id that revokes it with that node.
+	MadeByLogin   []byte `protobuf:"bytes,1340,opt,name=made_by_login,json=madeByLogin,proto3" json:"made_by_login,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -322,6 +324,13 @@ func (x *JoinToken) GetMadeWith() string {
 		return x.MadeWith
 	}
 	return ""
+}
+
+func (x *JoinToken) GetMadeByLogin() []byte {
+	if x != nil {
+		return x.MadeByLogin
+	}
+	return nil
 }
 
 // ReplaceAuthority makes another CA issue the certificates of the cluster.
@@ -568,7 +577,7 @@ const file_record_cert_proto_rawDesc = "" +
 	"\x03key\x18\x03 \x01(\fR\x03key\x12\x12\n" +
 	"\x04node\x18\x04 \x01(\fR\x04node\"!\n" +
 	"\x0fRemoveJoinToken\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\fR\x02id\"\xe4\x01\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\"\x89\x02\n" +
 	"\tJoinToken\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x1f\n" +
 	"\vsecret_hash\x18\x02 \x01(\fR\n" +
@@ -578,7 +587,9 @@ const file_record_cert_proto_rawDesc = "" +
 	"\vdue_unix_ms\x18\x05 \x01(\x03R\tdueUnixMs\x12$\n" +
 	"\x0edue_elapsed_ms\x18\x06 \x01(\x03R\fdueElapsedMs\x12\x17\n" +
 	"\amade_by\x18\a \x01(\fR\x06madeBy\x12\x1b\n" +
-	"\tmade_with\x18\b \x01(\tR\bmadeWith\"\xbe\x01\n" +
+	"\tmade_with\x18\b \x01(\tR\bmadeWith\x12#\n" +
+	"\rmade_by_login\x18\xbc\n" +
+	" \x01(\fR\vmadeByLogin\"\xbe\x01\n" +
 	"\x10ReplaceAuthority\x12\"\n" +
 	"\fcertificates\x18\x01 \x03(\fR\fcertificates\x12\x19\n" +
 	"\bkeep_old\x18\x02 \x01(\bR\akeepOld\x121\n" +

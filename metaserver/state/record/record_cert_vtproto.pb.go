@@ -215,6 +215,15 @@ func (m *JoinToken) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.MadeByLogin) > 0 {
+		i -= len(m.MadeByLogin)
+		copy(dAtA[i:], m.MadeByLogin)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.MadeByLogin)))
+		i--
+		dAtA[i] = 0x53
+		i--
+		dAtA[i] = 0xe2
+	}
 	if len(m.MadeWith) > 0 {
 		i -= len(m.MadeWith)
 		copy(dAtA[i:], m.MadeWith)
@@ -640,6 +649,10 @@ func (m *JoinToken) SizeVT() (n int) {
 	l = len(m.MadeWith)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	l = len(m.MadeByLogin)
+	if l > 0 {
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1460,6 +1473,40 @@ func (m *JoinToken) UnmarshalVT(dAtA []byte) error {
 				return io.ErrUnexpectedEOF
 			}
 			m.MadeWith = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
+		case 1340:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MadeByLogin", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.MadeByLogin = append(m.MadeByLogin[:0], dAtA[iNdEx:postIndex]...)
+			if m.MadeByLogin == nil {
+				m.MadeByLogin = []byte{}
+			}
 			iNdEx = postIndex
 		default:
 			iNdEx = preIndex

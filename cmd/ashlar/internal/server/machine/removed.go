@@ -2,12 +2,17 @@ package machine
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"slices"
 
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // awaitVersion waits for the cluster, and returns the log version of its metadata; zero if the request fails
@@ -41,4 +46,38 @@ func clearMetaFolder(d *disks.Disk, server string, held, current protocol.Versio
 			"folder", aside, "version", held, "cluster_version", current)
 	}
 	return err
+}
+
+// leaveIfRemoved ends a machine that has lost its last metaserver, if all its nodes were removed too. It may have used
+// that metaserver's CA for a new login, which no removal has revoked. A machine with peers joins again (rejoin.go).
+func (m *Machine) leaveIfRemoved(ctx context.Context) error {
+	data := m.disks.DataDisks()
+	if len(m.cfg.Peers) > 0 || len(data) == 0 || m.disks.FindMetaFolder() != nil {
+		return nil
+	}
+	isRemoved := false
+	err := m.retry(ctx, "the nodes of the cluster", func(ctx context.Context) error {
+		nodes, err := admin.New(m.client).Nodes(ctx, false, true)
+		mayStay := func(e disks.Entry) bool {
+			return !e.MetadataOnly && !slices.ContainsFunc(nodes, func(n *pb.NodeInfo) bool {
+				return m.isNodeOf(e, n.GetNode()) && n.GetNode().GetState() == pb.NodeState_NODE_STATE_REMOVED
+			})
+		}
+		if isRemoved = err == nil && !slices.ContainsFunc(m.disks.Record().Disks, mayStay); !isRemoved {
+			return err
+		}
+		return admin.New(m.client).RevokeCertificate(ctx, m.Trust().ID())
+	})
+	if !isRemoved {
+		return nil
+	}
+	for _, d := range m.disks.All() {
+		_, failed := d.EraseSecrets(false)
+		err = errors.Join(err, failed)
+	}
+	if err != nil {
+		m.log.Warn("the login of this machine may still work. "+giveup.UnerasedAdvice, "error", err)
+	}
+	m.fail(protocol.Errorf(protocol.Removed, "this machine was removed from the cluster; to join again, empty its folders, and run `ashlar token create --machine` on another one"))
+	return nil
 }

@@ -398,7 +398,10 @@ func (m *Machine) runMetaserver(ctx context.Context, d *disks.Disk, s *metaserve
 	if err := m.disks.Update(func(r *disks.Record) { r.Entry(d.ID).Meta = disks.MetaEntry{} }); err != nil {
 		return err
 	}
-	return clearMetaFolder(d, server, held, present, m.log)
+	if err := clearMetaFolder(d, server, held, present, m.log); err != nil {
+		return err
+	}
+	return m.leaveIfRemoved(ctx)
 }
 
 // startMember starts a metaserver of a cluster that exists. It needs a join token until it has the CA.
