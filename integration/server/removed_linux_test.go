@@ -157,11 +157,16 @@ func TestARemovedMachineOpensNothing(t *testing.T) {
 	one.AwaitSuccess("node", "remove", "--machine", "two")
 	awaitRefused(one, login, endpoint, "its machine was removed")
 	awaitRefusal(one, "its machine was removed", withCertificate(login, endpoint, "token", "create")...)
-	// Either its blockservers or its login are refused first.
-	refusal := two.Refused(line...)
+	// It may have stopped before it erased its CA, and then serves until it learns of its removal.
+	two.LaunchRole("server", line...)
+	wait.Until(t, "the removed machine ends", func() bool { return !two.IsRunning() })
+	_, refusal, _ := strings.Cut(two.Log(), "\nashlar: ")
 	t.Log(refusal)
 	if !strings.Contains(refusal, "was removed") {
 		expect(t, refusal, "does not accept this machine any more")
+	}
+	for _, file := range listMatches(two, "?/login.pem") {
+		awaitRefused(one, file, endpoint, "was revoked")
 	}
 }
 
