@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/backup/carry"
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
+	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -115,13 +117,46 @@ func (t *turn) hide(ctx context.Context) error {
 	})
 }
 
-// hideOutdated hides the object if the source's current version is the one that this step has failed to copy.
-func (t *turn) hideOutdated(ctx context.Context) error {
+// hideOutdated hides the object if the source's current version is the one that this step has failed to copy. Without
+// versioning, that deletes what may be the last readable copy, so the note for the report says where the copy is.
+func (t *turn) hideOutdated(ctx context.Context) (note string, err error) {
 	theirs, err := t.readNewestAtSource(ctx)
 	if err != nil || theirs == nil || theirs.first != t.step.first || t.absent {
-		return err
+		return "", err
 	}
-	return t.hide(ctx)
+	target, err := t.Target.Bucket(ctx, t.name)
+	if err != nil {
+		return "", err
+	}
+	if target.Versioning != client.VersioningOff {
+		return "", t.hide(ctx)
+	}
+	if target.TrashKeep == 0 && !t.Purge {
+		ours, err := t.readNewestAtTarget(ctx, 1)
+		if err != nil || len(ours) == 0 {
+			return "", err
+		}
+		return "the outdated object is still served here, because it may be the last readable copy and the bucket has no trash", nil
+	}
+	if err := t.hide(ctx); err != nil {
+		return "", err
+	}
+	return t.describeTrashed(ctx)
+}
+
+// describeTrashed tells how to get the object's newest copy back from the target's trash. It returns "" if there is none.
+func (t *turn) describeTrashed(ctx context.Context) (string, error) {
+	if ours, err := t.readNewestAtTarget(ctx, 1); err != nil || len(ours) > 0 {
+		return "", err
+	}
+	for d, err := range t.Target.ListDeleted(ctx, t.name, client.WithPrefix(t.step.name), client.WithPageSize(1)) {
+		if err != nil || d.Name != t.step.name {
+			return "", err
+		}
+		return fmt.Sprintf("an outdated copy, perhaps the last readable one, is in the trash here until %s; `%s` brings it back",
+			d.Due.UTC().Format(time.RFC3339), advice.Join("ashlar", "undelete", t.name+"/"+d.Name)), nil
+	}
+	return "", nil
 }
 
 // uncover makes want current. What a client of the target has written or deleted last stays.

@@ -73,6 +73,28 @@ func testLostCurrent(s *sites) {
 	s.expect(s.target, "a", "written again")
 }
 
+func testLastReadableCopy(s *sites, trash time.Duration, wantServed, wantReport string) {
+	s.put(s.source, "a", "outdated")
+	s.replicate(Config{Trash: trash})
+	lost := s.random(8 << 10)
+	s.put(s.source, "a", lost)
+	s.loseBlock(lost)
+	for _, cfg := range []Config{{}, {Compare: true}} {
+		r := s.try(cfg)
+		if leftOut := s.status(s.target).LeftOut; r.Failures != 1 || !strings.Contains(leftOut[0].Why, wantReport) {
+			s.Fatalf("%+v, %+v", r, leftOut)
+		}
+		s.expect(s.target, "a", wantServed)
+	}
+	if trash > 0 {
+		s.check(s.target.Undelete(s.Context(), s.bucket, "a"))
+		s.expect(s.target, "a", "outdated")
+		return
+	}
+	s.try(Config{Compare: true, Purge: true})
+	s.expect(s.target, "a", "")
+}
+
 // requireKept fails unless the target has a version in its bucket or its trash.
 func (s *sites) requireKept(o client.Object) {
 	s.Helper()

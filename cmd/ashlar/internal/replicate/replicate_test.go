@@ -56,6 +56,8 @@ func TestReplicate(t *testing.T) {
 	s.with("lost block", plain, testLostBlock)
 	s.with("lost current object", plain, testLostCurrent)
 	s.with("lost current version", versioned, testLostCurrent)
+	s.with("last copy without a trash", plain, func(s *sites) { testLastReadableCopy(s, 0, "outdated", "no trash") })
+	s.with("last copy in the trash", plain, func(s *sites) { testLastReadableCopy(s, DefaultTrash, "", "`ashlar undelete "+s.bucket+"/a`") })
 	s.with("undone uploads", versioned, testUndoneUploads)
 	s.with("undone without a trash", versioned, testUndoneWithoutTrash)
 	locked := client.BucketChange{Versioning: client.VersioningEnabled, ObjectLock: true}

@@ -131,8 +131,12 @@ func (t *turn) run(ctx context.Context) error {
 		return err
 	}
 	if t.leavesOutdated(err) {
-		if err := t.hideOutdated(ctx); err != nil && !isLeftOut(err) {
-			return fmt.Errorf("%s: %w", protocol.Quote(t.step.name), err)
+		note, failed := t.hideOutdated(ctx)
+		if failed != nil && !isLeftOut(failed) {
+			return fmt.Errorf("%s: %w", protocol.Quote(t.step.name), failed)
+		}
+		if note != "" {
+			err = fmt.Errorf("%w; %s", err, note)
 		}
 	}
 	next := t.nextValue()
