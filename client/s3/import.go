@@ -54,7 +54,7 @@ type Import struct {
 	SkipFailed bool
 	// AllowUnencrypted imports what the source encrypts at rest, although this cluster does not require encryption.
 	AllowUnencrypted bool
-	// AcceptWiderAccess imports the objects of a bucket although its policy has a Deny and cannot be imported.
+	// AcceptWiderAccess imports the objects of a bucket although its policy is unreadable, or has a Deny and cannot be imported.
 	AcceptWiderAccess bool
 	// Quick compares only the listings. It misses changes to the tags and locks of versions that are already imported.
 	Quick bool
@@ -263,6 +263,8 @@ type bucketImport struct {
 	// hasDeny means that the source bucket's policy has a Deny for signed requests, and lacksPolicy that it could not be
 	// imported.
 	hasDeny, lacksPolicy bool
+	// isPolicyUnknown means that the source has not sent the policy, which may have such a Deny.
+	isPolicyUnknown bool
 	// before is the destination bucket as it was when the run began.
 	before client.Bucket
 	// cursor is the version of the metadata record (a cursor) that persists memory between import runs.

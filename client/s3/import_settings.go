@@ -158,7 +158,11 @@ func (b *bucketImport) readSetting(ctx context.Context, p *carry.BucketProperty,
 	if !known {
 		return s, false, errors.New("this release cannot read it")
 	}
-	if s.value, err = b.store.Document(ctx, remote.Version{Bucket: b.place.Bucket}, reader.subresource); err == nil && s.value != nil {
+	s.value, err = b.store.Document(ctx, remote.Version{Bucket: b.place.Bucket}, reader.subresource)
+	if p == carry.Policy {
+		b.isPolicyUnknown = err != nil && !b.store.IsMinIO()
+	}
+	if err == nil && s.value != nil {
 		s.value, err = reader.convert(b, s.value)
 	}
 	return s, true, err
@@ -282,13 +286,18 @@ func (b *bucketImport) convertPolicy(text []byte) (_ []byte, err error) {
 	return text, err
 }
 
-// checkDeny refuses to copy objects that a Deny protects at the source into a bucket that has no policy.
+// checkDeny refuses to copy objects that a Deny may protect at the source into a bucket that has no policy.
 func (b *bucketImport) checkDeny(ctx context.Context) error {
-	if !b.hasDeny || !b.lacksPolicy || b.AcceptWiderAccess || b.Verify {
+	mayHaveDeny := b.hasDeny || b.isPolicyUnknown
+	if !mayHaveDeny || !b.lacksPolicy || b.AcceptWiderAccess || b.Verify {
 		return nil
 	}
 	if own, err := b.readOwnSetting(ctx, carry.Policy); err != nil || len(own) > 0 {
 		return err
+	}
+	if b.isPolicyUnknown {
+		return protocol.Errorf(protocol.Conflict, "its policy cannot be read and may have a Deny, so the objects might be more open here; "+
+			"import with a source key that has s3:GetBucketPolicy, or with --accept-wider-access")
 	}
 	return protocol.Errorf(protocol.Conflict, "its policy has a Deny and is not imported, so the objects would be more open here; "+
 		"run `ashlar bucket set %s --policy FILE` and import again, or import with --accept-wider-access", b.place.Into)

@@ -365,6 +365,24 @@ func testImportNeedsItsDeny(t *testing.T, w *importWorld) {
 	deny(w.to, "renamed")
 	expect(s3.Import{}, "renamed", 200)
 	expect(s3.Import{AcceptWiderAccess: true}, "accepted", 200)
+
+	refusePolicy := func(status int) {
+		w.setFault(func(_ http.ResponseWriter, r *http.Request, ans *httptest.ResponseRecorder) bool {
+			if r.URL.Query().Has("policy") {
+				ans.Code = status
+			}
+			return false
+		})
+	}
+	refusePolicy(http.StatusForbidden)
+	expect(s3.Import{}, "unreadable", 404)
+	expect(s3.Import{AcceptWiderAccess: true}, "unreadable", 200)
+	refusePolicy(http.StatusBadRequest)
+	expect(s3.Import{}, "failing", 404)
+	for _, status := range []int{http.StatusNotImplemented, http.StatusMethodNotAllowed} {
+		refusePolicy(status)
+		expect(s3.Import{}, fmt.Sprint("no-policies-", status), 200)
+	}
 }
 
 func testImportNotifications(t *testing.T, w *importWorld) {
