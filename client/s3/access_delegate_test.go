@@ -546,6 +546,11 @@ func testFacts(_ *testing.T, g *granted) {
 		g.responses(g.anonymous("GET", name, "", "X-Forwarded-For", strings.Repeat("10.0.0.1, ", 200)+"192.0.2.7"), 403, "AccessDenied")
 	}
 	g.responses(proxied.anonymous("GET", "/facts/private", "", "X-Forwarded-For", "unknown, 10.0.0.1"), 200, "") // as Squid sends it
+	g.responses(g.anonymous("GET", "/facts/private", "", "X-Forwarded-For", "unknown, 10.0.0.1"), 200, "")
+	for _, hidden := range []string{"for=unknown", "for=_hidden"} {
+		g.responses(g.anonymous("GET", "/facts/private", "", "Forwarded", hidden), 403, "AccessDenied")
+		g.responses(g.anonymous("GET", "/facts/private", "", "Forwarded", hidden, "X-Real-IP", "10.0.0.1"), 200, "")
+	}
 	g.responses(secure.anonymous("GET", "/facts/tls", ""), 200, "")
 	g.responses(g.anonymous("GET", "/facts/page", "", "Referer", "https://example.org/a"), 200, "")
 	g.responses(g.anonymous("GET", "/facts/page", ""), 403, "AccessDenied")

@@ -50,7 +50,8 @@ func (p Proxies) ClientOf(r *http.Request) (netip.Addr, bool) {
 const maxUnverifiedClients = 8
 
 // UnverifiedClients returns the addresses that r's forwarding headers name, and for which none of the proxies vouches.
-// They may be true or forged, so they can only restrict the request.
+// They may be true or forged, so they can only restrict the request. The result is "unknown" if an untrusted peer acts
+// for a client whose address it hides.
 func (p Proxies) UnverifiedClients(r *http.Request) (clients []string) {
 	lists := [][]string{forwardedValues(r.Header, "X-Forwarded-For", "for")}
 	if _, isVouchedFor := p.ClientOf(r); isVouchedFor {
@@ -60,13 +61,19 @@ func (p Proxies) UnverifiedClients(r *http.Request) (clients []string) {
 		// A proxy that sets one of these headers passes the others on as the client has sent them.
 		lists = append(lists, forwardedValues(r.Header, "", "for"), r.Header["X-Real-Ip"])
 	}
+	hidesClient := false
 	for _, list := range lists {
 		// Proxies append, so a client cannot push its own address out of the last ones.
 		for _, text := range list[max(len(list)-maxUnverifiedClients, 0):] {
 			if address := parseAddress(text); address.IsValid() {
 				clients = append(clients, address.String())
+			} else if text != "" {
+				hidesClient = true
 			}
 		}
+	}
+	if len(clients) == 0 && hidesClient && !p.Contains(parseAddress(r.RemoteAddr)) {
+		return []string{"unknown"}
 	}
 	slices.Sort(clients)
 	return slices.Compact(clients)
