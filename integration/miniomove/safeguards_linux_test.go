@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/ashlar/ashlar/client/s3"
@@ -93,6 +95,25 @@ func TestVariableDisablesRootAfterTheMove(t *testing.T) {
 	w.Kill()
 	w.Env = append(w.Env, "MINIO_API_ROOT_ACCESS=off")
 	w.refused("root user was disabled", "stay active")
+}
+
+func TestMoveNeedsRootVariables(t *testing.T) {
+	w := newSmallWorld(t, 1, "a")
+	unset := slices.DeleteFunc(slices.Clone(w.Env), func(v string) bool { return strings.HasPrefix(v, "MINIO_ROOT_") })
+	w.Env = unset
+	w.refused("MINIO_ROOT_USER=minioadmin and MINIO_ROOT_PASSWORD=minioadmin")
+	if stores := w.find("_ashlar"); len(stores) > 0 {
+		t.Errorf("the refused start has created %v", stores)
+	}
+	// Once the store has the default credentials, it starts without the variables.
+	for _, variables := range [][]string{{"MINIO_ROOT_USER=minioadmin", "MINIO_ROOT_PASSWORD=minioadmin"}, nil} {
+		w.Env = slices.Concat(unset, variables)
+		w.start(w.minio.Folders...)
+		if got := w.send(w.endpoint, s3.OneKey{ID: "minioadmin", Secret: "minioadmin"}, "GET /files/a"); got.Status != http.StatusOK {
+			t.Errorf("with %v: status %d", variables, got.Status)
+		}
+		w.Kill()
+	}
 }
 
 func TestImportLeavesOutUsersThatAPluginOverruled(t *testing.T) {

@@ -51,6 +51,7 @@ func (s *Start) addDisks(dirs []string) error {
 	}
 	found := hung.Each(guards, folderTimeout, func(i int) (layout, error) { return readLayout(dirs[i]) })
 	withStore := slices.IndexFunc(found, func(r hung.Result[layout]) bool { return r.Err == nil })
+	s.hasStore = withStore >= 0
 	for i, dir := range dirs {
 		l := found[i].Value
 		if errors.Is(found[i].Err, hung.ErrNoResponse) {

@@ -65,7 +65,7 @@ func (s *Start) Provision(ctx context.Context, c *client.Client, log *slog.Logge
 	if err := s.writeAlias(); err != nil {
 		log.Warn("mc has not got the alias local; set it with `mc alias set`", "error", err)
 	}
-	if err := s.root.ensure(ctx, admin.New(c), log); err != nil {
+	if err := s.root.ensure(ctx, admin.New(c), s.move.HasMinIOData, log); err != nil {
 		return err
 	}
 	if err := s.checkOrphans(ctx, c, log); err != nil {

@@ -41,6 +41,8 @@ func (s *Start) readRootUser(line CommandLine, v *variables) error {
 		return refuse("MINIO_CONFIG_ENV_FILE: %s is empty or sets no MINIO_* variable, so root would get MinIO's well-known default credentials; set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD in it", v.envFile)
 	case empty >= 0:
 		return refuse("%s is set but empty, so root would get MinIO's well-known default credentials; check the environment file that should fill it", rootVariables[empty])
+	case s.move.HasMinIOData && !s.hasStore:
+		return rootUser{id: cmp.Or(id, defaultID), secret: defaultSecret}.refuseForMinIOData()
 	case v.envFile != "":
 		s.warn("MINIO_CONFIG_ENV_FILE: %s sets no MINIO_ROOT_PASSWORD, so the default credentials apply", v.envFile)
 	}
@@ -58,6 +60,14 @@ func (s *Start) readRootUser(line CommandLine, v *variables) error {
 	return nil
 }
 
+// refuseForMinIOData returns the error for giving MinIO's data to the default credentials u. MinIO's folders seldom show
+// which credentials it had, so a missing environment file would open them to everybody.
+func (u rootUser) refuseForMinIOData() error {
+	return refuse("MINIO_ROOT_PASSWORD is not set, so MinIO's data would be served with the well-known default credentials; "+
+		"set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD as they were for MinIO. To keep the default, set MINIO_ROOT_USER=%s and MINIO_ROOT_PASSWORD=%s",
+		u.id, u.secret)
+}
+
 func hasRootName(k *pb.KeyInfo) bool { return k.GetName() == rootName && k.GetUser() == "" }
 
 func isAdmin(k *pb.KeyInfo) bool {
@@ -65,7 +75,7 @@ func isAdmin(k *pb.KeyInfo) bool {
 }
 
 // ensure makes u the only root user. Former ones are revoked first, so that a crash cannot leave one valid for ever.
-func (u rootUser) ensure(ctx context.Context, operator *admin.Client, log *slog.Logger) error {
+func (u rootUser) ensure(ctx context.Context, operator *admin.Client, hasMinIOData bool, log *slog.Logger) error {
 	current, err := operator.Key(ctx, u.id)
 	switch {
 	case err != nil && protocol.KindOf(err) != protocol.NotFound:
@@ -84,6 +94,9 @@ func (u rootUser) ensure(ctx context.Context, operator *admin.Client, log *slog.
 		if err := u.revokeFormer(ctx, operator, log); err != nil {
 			return err
 		}
+	}
+	if u.isDefault && current == nil && hasMinIOData { // An earlier start has ended before it created root.
+		return u.refuseForMinIOData()
 	}
 	imported, err := operator.ImportKey(ctx, q)
 	if err != nil || !imported.GetChanged() {

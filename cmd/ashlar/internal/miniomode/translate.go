@@ -65,6 +65,8 @@ type Start struct {
 	caFolder, mcFolder string
 	// unencrypted are those of Disks that have a store without encryption.
 	unencrypted []string
+	// hasStore means that at least one of Disks has a store.
+	hasStore bool
 	// watched are the data folders whose subfolders become buckets. seen has the subfolders that were handled.
 	watched []watchedFolder
 	seen    map[string]bool
