@@ -217,6 +217,9 @@ func (v *visitor) checkLogs() {
 
 // searchDisk returns the files in folder that have the content of an object, a login that reads, or the CA's key.
 func (v *visitor) searchDisk(folder string) (found []string) {
+	if _, err := os.ReadDir(folder); err != nil {
+		v.t.Fatalf("the disk cannot be searched: %v", err)
+	}
 	ca := []byte(readFile(v.t, filepath.Join(v.Dir, "ca.pem")))
 	_ = filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() {
