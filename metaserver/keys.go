@@ -42,7 +42,7 @@ func (s *Server) maintainKeys(ctx context.Context) {
 		}
 		if !areBound {
 			var err error
-			if areBound, err = s.api.BindOldKeys(ctx); err != nil && ctx.Err() == nil {
+			if areBound, err = s.api.BindOldKeys(ctx, s.cfg.Logger); err != nil && ctx.Err() == nil {
 				s.cfg.Logger.Info("some keys were not bound to the owners of their buckets; will try again", "error", err)
 			}
 		}

@@ -38,7 +38,7 @@ func TestNoRightPassesToALaterBucket(t *testing.T) {
 	expect("at first", 0, "own", "guest", "policy")
 	replace("clinic")
 	expect("in another owner's bucket", protocol.Unauthorized, "own", "guest", "policy")
-	if _, err := clients["guest"].Stat(ctx, "backups", "a"); !strings.Contains(err.Error(), "--rebind") {
+	if _, err := clients["guest"].Stat(ctx, "backups", "a"); !strings.Contains(err.Error(), "--rebind backups") {
 		t.Errorf("the refusal names no next step: %v", err)
 	}
 	for name, err := range clients["policy"].ListBuckets(ctx) {
@@ -49,7 +49,7 @@ func TestNoRightPassesToALaterBucket(t *testing.T) {
 	replace("shop")
 	expect("in the first owner's new bucket", 0, "own", "guest", "policy")
 	replace("clinic")
-	set(&pb.KeyImportRequest{KeepGrants: true, Rebind: true})
+	set(&pb.KeyImportRequest{KeepGrants: true, Rebind: []string{"backups"}})
 	expect("after an operator has shared it", 0, "guest")
 
 	wantKind(t, "a tenant makes an implicit bucket", errorOf(clients["own"].Put(ctx, "later", "a", strings.NewReader(Content))), protocol.NoSuchBucket)

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"log/slog"
 	"net/netip"
 	"slices"
 
@@ -122,7 +123,9 @@ func checkKeyKept(ctx context.Context, r state.Reader) error {
 }
 
 // BindOldKeys is [keys.Verbs.BindOld].
-func (a *API) BindOldKeys(ctx context.Context) (isDone bool, err error) { return a.keys.BindOld(ctx) }
+func (a *API) BindOldKeys(ctx context.Context, log *slog.Logger) (isDone bool, err error) {
+	return a.keys.BindOld(ctx, log)
+}
 
 // NoteKeyUses records in the Raft log when access keys were last used. It works only on the leader.
 func (a *API) NoteKeyUses(ctx context.Context) error { return a.keys.NoteUses(ctx) }

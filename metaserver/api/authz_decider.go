@@ -165,14 +165,14 @@ func (d *decider) rulesOf(bucket string) (rules bucketRules, err error) {
 		rules.Bucket = &access.Bucket{}
 		rules.Owner, err = state.FindOwner(d.view, d.cluster, bucket)
 		if rules.Owner == "" || bucket == protocol.GatewayBucket {
-			rules.Owner = nobody
+			rules.Owner = access.Nobody
 		}
 	case rules.hasFormerOwner:
 		// If another tenant's deleted bucket still has objects in its trash, treat the name as owned by nobody, so that
 		// a wildcard grant gives no access to them.
 		var isTaken bool
 		if isTaken, err = state.HasTrashed(d.view, bucket); isTaken {
-			rules.Bucket = &access.Bucket{Owner: nobody}
+			rules.Bucket = &access.Bucket{Owner: access.Nobody}
 		}
 	}
 	if err == nil && !rules.isCreated && rules.Owner == protocol.DefaultOwner && d.caller.IsUserOrRole() {
@@ -186,9 +186,6 @@ func (d *decider) rulesOf(bucket string) (rules bucketRules, err error) {
 	d.last = rules
 	return rules, err
 }
-
-// nobody is the placeholder owner of buckets that do not exist. It is not a valid owner name.
-const nobody = "\x00"
 
 // decide returns the authorization decision for q.
 func (d *decider) decide(q access.Request, rules *access.Bucket) (decision access.Decision, err error) {
@@ -294,7 +291,7 @@ func (d *decider) enforce(q access.Request, decision access.Decision, rules *acc
 	switch {
 	case decision.Allowed:
 		return nil
-	case rules.Owner == nobody && q.Bucket != protocol.GatewayBucket:
+	case rules.Owner == access.Nobody && q.Bucket != protocol.GatewayBucket:
 		return protocol.Errorf(protocol.NoSuchBucket, "there is no bucket %s; create it first", q.Bucket)
 	}
 	return d.refuse(q, decision, rules)

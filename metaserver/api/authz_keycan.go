@@ -109,7 +109,7 @@ func (d *decider) decideRequest(asked *pb.KeyCanRequest, q access.Request, facts
 	if s := decision.Statement; s != nil {
 		ans.Statement, ans.Sid = uint32(s.Number), s.Sid
 	}
-	if !decision.Allowed && rules.Owner == nobody && q.Bucket != protocol.GatewayBucket {
+	if !decision.Allowed && rules.Owner == access.Nobody && q.Bucket != protocol.GatewayBucket {
 		ans.Reason = "there is no such bucket"
 	}
 	return ans, err

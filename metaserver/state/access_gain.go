@@ -120,7 +120,7 @@ func (a *applier) keyKeepsRights(q *record.ImportKey) bool {
 		return false
 	}
 	before, after := rightsOfDocument(access.ParseKeyPolicy, old.Policy), rightsOfDocument(access.ParseKeyPolicy, q.Policy)
-	before.Grants, after.Grants = GrantsFromPB(old.Grants), GrantsFromPB(q.Grants)
+	before.Grants, after.Grants = a.readGrants(old.Grants), a.readGrants(q.Grants)
 	return after.Includes(before)
 }
 

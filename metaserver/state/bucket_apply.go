@@ -123,6 +123,9 @@ func (a *applier) deleteBucket(q *pb.BucketDeleteRequest) *record.Result {
 	if a.cluster.OwnersCounted && a.usageOf(q.Bucket)[usageUploads].objects > 0 {
 		return a.refuse(protocol.Busy, uploadsRemain)
 	}
+	if a.level() >= 10 && !a.hasRoom(rowsOfBucket+protocol.MaxWebhooks) { // The estimate leaves out bindWebhooks.
+		return a.refuse(protocol.Busy, "the log entry is full; send the request again")
+	}
 	if a.hasRows(keyTrashName(q.Bucket, "")) {
 		row.FormerOwner = cmp.Or(a.describeBucket(q.Bucket, row).Owner, row.FormerOwner)
 	} else {

@@ -43,7 +43,6 @@ type keyRights interface {
 	GetOwner() string
 	GetPolicy() string
 	GetUserId() string
-	GetBindings() *pb.Bindings
 }
 
 func validateKeyRights(k keyRights, keepMs uint64) error {
@@ -68,14 +67,14 @@ func validateKeyRights(k keyRights, keepMs uint64) error {
 			return err
 		}
 	}
-	return cmp.Or(validateBindings(k.GetBindings()), validateKeyTime(keepMs))
+	return validateKeyTime(keepMs)
 }
 
 func validatePutKey(q *record.PutKey) error {
 	if err := validateKeyRights(q, q.KeepMs); err != nil {
 		return err
 	}
-	if err := cmp.Or(validateUserOfKey(q, q.Grants, false), validateSealed(q.Sealed)); err != nil {
+	if err := cmp.Or(validateBindings(q.Bindings), validateUserOfKey(q, q.Grants, false), validateSealed(q.Sealed)); err != nil {
 		return err
 	}
 	return access.CheckID(q.Id)

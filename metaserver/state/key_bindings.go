@@ -70,29 +70,38 @@ func listNamedBuckets(id string, k keyRights) []string {
 	return p.NamedBuckets()
 }
 
+// NamedBuckets returns the buckets whose names need a binding.
+func (k ClientKey) NamedBuckets() []string { return listNamedBuckets(k.ID, k.Key) }
+
 // NeedsBindings reports whether the key is from below feature level 10, and not bound yet.
 func (k ClientKey) NeedsBindings() bool {
-	return k.Bindings == nil && len(listNamedBuckets(k.ID, k.Key)) > 0
+	return k.Bindings == nil && len(k.NamedBuckets()) > 0
 }
 
 // FindBindings returns the bindings for the key with this id when it gets the rights next. A name that old has already
-// keeps its owner, so that a change of something else opens no later bucket. old may be nil.
-func FindBindings(r Reader, cluster *record.Cluster, id string, next keyRights, old *record.Key) (*pb.Bindings, error) {
+// keeps its owner unless it is in rebind, so that a change of something else opens no later bucket. old may be nil.
+func FindBindings(r Reader, cluster *record.Cluster, id string, next keyRights, old *record.Key, rebind ...string) (*pb.Bindings, error) {
 	names := listNamedBuckets(id, next)
+	for _, name := range rebind {
+		if !slices.Contains(names, name) {
+			return nil, protocol.Errorf(protocol.InvalidArgument,
+				"the key %s has a user, or its rights do not name the bucket %s, so there is nothing to rebind", id, protocol.Quote(name))
+		}
+	}
 	if len(names) == 0 || cluster.GetSettings().GetFeatureLevel() < 10 {
 		return nil, nil
 	}
-	var kept []string
-	if old.GetBindings() != nil {
-		kept = listNamedBuckets(id, old)
-	}
+	kept := slices.DeleteFunc(listNamedBuckets(id, old), func(name string) bool { return slices.Contains(rebind, name) })
 	had, bindings := BindingsFromPB(old.GetBindings()), &pb.Bindings{}
 	for _, name := range names {
 		owner, err := FindOwner(r, cluster, name)
 		if err != nil {
 			return nil, err
 		}
-		if _, isKept := slices.BinarySearch(kept, name); isKept {
+		switch _, isKept := slices.BinarySearch(kept, name); {
+		case isKept && had == nil: // The key may be using an implicit bucket that is empty for now.
+			owner = cmp.Or(owner, protocol.DefaultOwner)
+		case isKept:
 			owner = cmp.Or(had.Owners[name], old.Owner, protocol.DefaultOwner)
 		}
 		if owner != "" && owner != cmp.Or(next.GetOwner(), protocol.DefaultOwner) {

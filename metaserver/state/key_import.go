@@ -16,7 +16,7 @@ import (
 // later (key_tombstones.go).
 
 func validateImportKey(q *record.ImportKey) error {
-	if err := cmp.Or(validateKeyRights(q, q.KeepMs), validateUserOfKey(q, q.Grants, q.Inactive)); err != nil {
+	if err := cmp.Or(validateKeyRights(q, q.KeepMs), validateBindings(q.Bindings), validateUserOfKey(q, q.Grants, q.Inactive)); err != nil {
 		return err
 	}
 	if q.IfVersion == nil || len(q.Sealed) > 0 {
@@ -123,8 +123,10 @@ func (a *applier) changeKey(q *record.ImportKey, row *record.Key) *record.Result
 // decodeCommands does not hide their newer fields.
 func (a *applier) readGrants(list []*pb.Grant) access.Grants {
 	grants := GrantsFromPB(list)
-	for i := range grants {
-		grants[i].IsPlace = grants[i].IsPlace && a.level() >= 10
+	if a.level() < 10 {
+		for i := range grants {
+			grants[i].IsPlace, grants[i].IsStarred = false, false
+		}
 	}
 	return grants
 }

@@ -660,8 +660,8 @@ type KeyImportRequest struct {
 	User string `protobuf:"bytes,44,opt,name=user,proto3" json:"user,omitempty"`
 	// Only for the key of a user. If it is absent, a key that exists stays as it is.
 	Inactive *bool `protobuf:"varint,45,opt,name=inactive,proto3,oneof" json:"inactive,omitempty"`
-	// Bind all buckets that the key names to their present owners.
-	Rebind bool `protobuf:"varint,1330,opt,name=rebind,proto3" json:"rebind,omitempty"`
+	// Bind these buckets, which the key names, to their present owners.
+	Rebind []string `protobuf:"bytes,1330,rep,name=rebind,proto3" json:"rebind,omitempty"`
 	// The secret comes from settings, which may be outdated. One that the key has had before is refused, even with replace.
 	// One that it has certainly never had needs no replace.
 	Declared      bool `protobuf:"varint,1310,opt,name=declared,proto3" json:"declared,omitempty"`
@@ -797,11 +797,11 @@ func (x *KeyImportRequest) GetInactive() bool {
 	return false
 }
 
-func (x *KeyImportRequest) GetRebind() bool {
+func (x *KeyImportRequest) GetRebind() []string {
 	if x != nil {
 		return x.Rebind
 	}
-	return false
+	return nil
 }
 
 func (x *KeyImportRequest) GetDeclared() bool {
@@ -2314,7 +2314,7 @@ const file_wire_key_proto_rawDesc = "" +
 	"\x04user\x18, \x01(\tR\x04user\x12\x1f\n" +
 	"\binactive\x18- \x01(\bH\x02R\binactive\x88\x01\x01\x12\x17\n" +
 	"\x06rebind\x18\xb2\n" +
-	" \x01(\bR\x06rebind\x12\x1b\n" +
+	" \x03(\tR\x06rebind\x12\x1b\n" +
 	"\bdeclared\x18\x9e\n" +
 	" \x01(\bR\bdeclaredB\b\n" +
 	"\x06_ownerB\t\n" +

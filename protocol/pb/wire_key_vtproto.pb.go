@@ -567,17 +567,16 @@ func (m *KeyImportRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.Rebind {
-		i--
-		if m.Rebind {
-			dAtA[i] = 1
-		} else {
-			dAtA[i] = 0
+	if len(m.Rebind) > 0 {
+		for iNdEx := len(m.Rebind) - 1; iNdEx >= 0; iNdEx-- {
+			i -= len(m.Rebind[iNdEx])
+			copy(dAtA[i:], m.Rebind[iNdEx])
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Rebind[iNdEx])))
+			i--
+			dAtA[i] = 0x53
+			i--
+			dAtA[i] = 0x92
 		}
-		i--
-		dAtA[i] = 0x53
-		i--
-		dAtA[i] = 0x90
 	}
 	if m.Declared {
 		i--
@@ -2322,8 +2321,11 @@ func (m *KeyImportRequest) SizeVT() (n int) {
 	if m.Declared {
 		n += 3
 	}
-	if m.Rebind {
-		n += 3
+	if len(m.Rebind) > 0 {
+		for _, s := range m.Rebind {
+			l = len(s)
+			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4650,10 +4652,10 @@ func (m *KeyImportRequest) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Declared = bool(v != 0)
 		case 1330:
-			if wireType != 0 {
+			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Rebind", wireType)
 			}
-			var v int
+			var stringLen uint64
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -4663,12 +4665,24 @@ func (m *KeyImportRequest) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				v |= int(b&0x7F) << shift
+				stringLen |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
 			}
-			m.Rebind = bool(v != 0)
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Rebind = append(m.Rebind, string(dAtA[iNdEx:postIndex]))
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

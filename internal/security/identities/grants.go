@@ -1,15 +1,19 @@
 package identities
 
 import (
+	"strings"
+
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// GrantFromPB converts a grant from a row or a message.
+// GrantFromPB converts a grant from a row or a message. It drops a flag that does not fit the grant. Release 0.9 logs and
+// stores the flags unread, so they must never decide whether a grant is valid.
 func GrantFromPB(g *pb.Grant) access.Grant {
-	return access.Grant{
-		Verbs: access.Verbs(g.GetVerbs()), Bucket: g.GetBucket(), Prefix: g.GetPrefix(), IsPlace: g.GetIsPlace(), IsStarred: g.GetIsStarred(),
-	}
+	grant := access.Grant{Verbs: access.Verbs(g.GetVerbs()), Bucket: g.GetBucket(), Prefix: g.GetPrefix()}
+	grant.IsStarred = g.GetIsStarred() && grant.Bucket != ""
+	grant.IsPlace = g.GetIsPlace() && !grant.IsStarred && strings.HasSuffix(grant.Prefix, "/")
+	return grant
 }
 
 // GrantToPB is the reverse of GrantFromPB.

@@ -1,6 +1,8 @@
 package identity
 
 import (
+	"log/slog"
+	"strings"
 	"testing"
 
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -29,7 +31,7 @@ func TestOldAndPromotedKeysAreBound(t *testing.T) {
 	if !reaches("old", "shop") {
 		t.Error("a key that is not bound yet is locked out")
 	}
-	isDone, err := w.cfg.Keys.BindOld(w.operator)
+	isDone, err := w.cfg.Keys.BindOld(w.operator, slog.New(slog.DiscardHandler))
 	if !isDone || err != nil || !reaches("old", "shop") || reaches("old", "clinic") {
 		t.Errorf("the old key is %v: %t, %v", find("old"), isDone, err)
 	}
@@ -49,4 +51,68 @@ func TestAKeyDoesNotTakeAReservedName(t *testing.T) {
 	ann := w.create(w.acme, &pb.Identity{Kind: pb.IdentityKind_IDENTITY_KIND_USER, Name: "ann"})
 	w.ok(w.Delete(w.acme, &pb.IdentityDeleteRequest{Identity: ann}))
 	w.want(protocol.Conflict, errOf(w.cfg.Keys.Import(w.operator, &pb.KeyImportRequest{Id: "ann", Secret: "a long secret", Owner: new("acme")})))
+}
+
+func TestAnOldKeyKeepsAnEmptyImplicitBucket(t *testing.T) {
+	w := newWorld(t)
+	old := &record.ImportKey{Id: "old", Owner: "shop", Grants: []*pb.Grant{{Verbs: uint32(access.All), Bucket: "spool"}}, Sealed: []byte("sealed")}
+	w.ok(w.cfg.Propose(w.operator, &record.Command{Body: &record.Command_ImportKey{ImportKey: old}}))
+	var log strings.Builder
+	w.ok(w.cfg.Keys.BindOld(w.operator, slog.New(slog.NewTextHandler(&log, nil))))
+	k, err := state.FindKey(w.table, "old")
+	w.want(0, err)
+	p := w.cfg.Keys.HolderOf(k, protocol.Version{}).Principal()
+	for owner, want := range map[string]bool{access.Nobody: true, protocol.DefaultOwner: true, "shop": true, "clinic": false} {
+		if d := access.Decide(&p, access.Request{Action: access.PutObject, Bucket: "spool", Name: "a"}, &access.Bucket{Owner: owner}, nil); d.Allowed != want {
+			t.Errorf("in a bucket of %q: %s", owner, d)
+		}
+	}
+	if !strings.Contains(log.String(), "key=old bucket=spool") {
+		t.Errorf("the log is %q", log.String())
+	}
+}
+
+func TestRebindingIsForOneBucket(t *testing.T) {
+	w := newWorld(t)
+	grants := []*pb.Grant{{Verbs: uint32(access.Read), Bucket: "backups"}, {Verbs: uint32(access.Read), Bucket: "photos"}}
+	w.ok(w.cfg.Keys.Import(w.operator, &pb.KeyImportRequest{Id: "app", Secret: "a long secret", Grants: grants}))
+	for _, g := range grants {
+		create := &pb.BucketCreateRequest{Bucket: g.Bucket, Change: &pb.BucketChange{Owner: new("shop")}}
+		w.ok(w.cfg.Propose(w.operator, &record.Command{Body: &record.Command_CreateBucket{CreateBucket: create}}))
+	}
+	q := &pb.KeyImportRequest{Id: "app", Update: true, KeepGrants: true, Rebind: []string{"photos"}}
+	ans, err := w.cfg.Keys.Import(w.operator, q)
+	if bound := ans.GetKey().GetBindings().GetBuckets(); err != nil || len(bound) != 1 || bound[0].Bucket != "photos" {
+		t.Errorf("the bindings are %v: %v", bound, err)
+	}
+	q.Rebind = []string{"fotos"}
+	w.want(protocol.InvalidArgument, errOf(w.cfg.Keys.Import(w.operator, q)))
+}
+
+func TestGrantsBelowLevel10(t *testing.T) {
+	w := newWorldAt(t, 9)
+	place := []*pb.Grant{{Verbs: uint32(access.Read), Bucket: "docs", Prefix: "app/", IsPlace: true}}
+	for _, err := range []error{
+		errOf(w.Put(w.operator, &pb.IdentityPutRequest{Identity: &pb.Identity{Kind: pb.IdentityKind_IDENTITY_KIND_USER, Name: "ann", Grants: place}})),
+		errOf(w.cfg.Keys.Create(w.operator, &pb.KeyCreateRequest{Grants: place})),
+		errOf(w.cfg.Keys.Import(w.operator, &pb.KeyImportRequest{Id: "app", Secret: "a long secret", Grants: place})),
+	} {
+		w.want(protocol.Unsupported, err)
+		for _, step := range []string{"read:docs/app*", "read:docs/app/", "finalize"} {
+			if !strings.Contains(err.Error(), step) {
+				t.Errorf("%v does not name %s", err, step)
+			}
+		}
+	}
+	stored := &record.ImportKey{Id: "stored", Grants: place, Sealed: []byte("sealed")}
+	w.ok(w.cfg.Propose(w.operator, &record.Command{Body: &record.Command_ImportKey{ImportKey: stored}}))
+	w.ok(w.cfg.Keys.Import(w.operator, &pb.KeyImportRequest{Id: "stored", Name: "renamed", Grants: place, Update: true}))
+
+	starred := []*pb.Grant{{Verbs: uint32(access.Read), Bucket: "docs", Prefix: "app", IsStarred: true}}
+	for _, isFirst := range []bool{true, false} {
+		ans, err := w.cfg.Keys.Import(w.operator, &pb.KeyImportRequest{Id: "app", Secret: "a long secret", Grants: starred})
+		if err != nil || ans.Changed != isFirst || ans.Key.Grants[0].IsStarred {
+			t.Errorf("the import gives %v: %v", ans, err)
+		}
+	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/internal/security/securerandom"
+	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -142,12 +143,15 @@ func (v *Verbs) checkPut(m manager, r state.Reader, q *pb.IdentityPutRequest, pu
 	if err := cmp.Or(m.mayChange(x), m.mayUndo(old, x)); err != nil {
 		return err
 	}
+	cluster, err := state.ClusterRow(r)
+	if err != nil {
+		return err
+	}
+	if x.Grants, err = keys.FitGrants(cluster, x.Grants, old.GetGrants()); err != nil {
+		return err
+	}
 	if old.Identity == nil && !m.isOperator {
-		cluster, err := state.ClusterRow(r)
-		if err == nil {
-			err = state.CheckShareOfIdentities(r, cluster, x.Owner)
-		}
-		if err != nil {
+		if err := state.CheckShareOfIdentities(r, cluster, x.Owner); err != nil {
 			return err
 		}
 	}

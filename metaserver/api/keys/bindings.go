@@ -3,6 +3,7 @@ package keys
 import (
 	"cmp"
 	"context"
+	"log/slog"
 
 	"google.golang.org/protobuf/proto"
 
@@ -15,8 +16,12 @@ import (
 
 // This file binds the buckets that keys name to their owners (state/key_bindings.go).
 
-func (v *Verbs) bindNew(ctx context.Context, put *record.PutKey) error {
+// prepareNew checks the grants of a new key against the feature level, and gives it its bindings.
+func (v *Verbs) prepareNew(ctx context.Context, put *record.PutKey) error {
 	return v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, cluster *record.Cluster, _ state.KeyTimes) (err error) {
+		if put.Grants, err = FitGrants(cluster, put.Grants, nil); err != nil {
+			return err
+		}
 		put.Bindings, err = state.FindBindings(r, cluster, put.Id, put, nil)
 		return err
 	})
@@ -24,12 +29,8 @@ func (v *Verbs) bindNew(ctx context.Context, put *record.PutKey) error {
 
 // bindImported gives cmd its bindings, and reports whether the request changes those of old, which is empty for a new key.
 func bindImported(r state.Reader, cluster *record.Cluster, q *pb.KeyImportRequest, cmd *record.ImportKey, old *record.Key) (isRebound bool, err error) {
-	kept := old
-	if q.GetRebind() {
-		kept = nil
-	}
-	cmd.Bindings, err = state.FindBindings(r, cluster, cmd.Id, cmd, kept)
-	return q.GetRebind() && !proto.Equal(cmd.Bindings, old.GetBindings()), err
+	cmd.Bindings, err = state.FindBindings(r, cluster, cmd.Id, cmd, old, q.GetRebind()...)
+	return len(q.GetRebind()) > 0 && !proto.Equal(cmd.Bindings, old.GetBindings()), err
 }
 
 // checkIDIsFree refuses a new key without a user that policies would take for a former user.
@@ -48,7 +49,7 @@ func checkIDIsFree(r state.Reader, cmd *record.ImportKey) error {
 
 // BindOld binds the keys from below feature level 10 to the present owners of the buckets that they name. It reports
 // whether all keys are bound. Only the leader can do so.
-func (v *Verbs) BindOld(ctx context.Context) (isDone bool, err error) {
+func (v *Verbs) BindOld(ctx context.Context, log *slog.Logger) (isDone bool, err error) {
 	for after, more := "", true; more; {
 		var commands []*record.BindKey
 		err := v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, cluster *record.Cluster, _ state.KeyTimes) (err error) {
@@ -60,7 +61,10 @@ func (v *Verbs) BindOld(ctx context.Context) (isDone bool, err error) {
 				return err
 			}
 			for _, k := range page {
-				bindings, err := state.FindBindings(r, cluster, k.ID, k.Key, nil)
+				bindings, err := state.FindBindings(r, cluster, k.ID, k.Key, k.Key)
+				if err == nil {
+					err = logBindings(log, r, cluster, k)
+				}
 				if err != nil {
 					return err
 				}
@@ -78,4 +82,20 @@ func (v *Verbs) BindOld(ctx context.Context) (isDone bool, err error) {
 		}
 	}
 	return true, nil
+}
+
+// logBindings tells the operator of the names in an old key that do not mean a bucket of its own owner.
+func logBindings(log *slog.Logger, r state.Reader, cluster *record.Cluster, k state.ClientKey) error {
+	for _, name := range k.NamedBuckets() {
+		switch owner, err := state.FindOwner(r, cluster, name); {
+		case err != nil:
+			return err
+		case owner == "":
+			log.Warn("a key names a bucket that does not exist, and will reach it only if it belongs to the key's owner or the default owner; "+
+				"if another owner creates it, run `ashlar key set KEY --rebind BUCKET`", "key", k.ID, "bucket", name)
+		case owner != cmp.Or(k.Owner, protocol.DefaultOwner):
+			log.Info("binding a key to another owner's bucket", "key", k.ID, "bucket", name, "owner", owner)
+		}
+	}
+	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
-	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -236,7 +235,11 @@ func (v *Verbs) planPromotion(
 		UserId: userID, SelfMade: theirs.SelfMade, Inactive: theirs.Inactive, SetsEnd: true, IfVersion: own.Version, Revive: q.GetOverwrite(),
 	}
 	if put.Bindings = theirs.Bindings; put.Bindings == nil { // The source is below feature level 10.
-		if put.Bindings, err = state.FindBindings(r, cluster, put.Id, put, own.Key); err != nil {
+		old := own.Key
+		if !exists {
+			old = &record.Key{Grants: put.Grants, Owner: put.Owner, Policy: put.Policy}
+		}
+		if put.Bindings, err = state.FindBindings(r, cluster, put.Id, put, old); err != nil {
 			return "", nil, err
 		}
 	}
@@ -292,6 +295,6 @@ func (v *Verbs) isSameKey(own state.ClientKey, row *record.StandbyKey) bool {
 	key, err := sealer.OpenKey(own.ID, row.Sealed)
 	return err == nil && v.hasSecret(own, key.Secret) && own.Name == theirs.Name && own.Owner == theirs.Owner && own.Policy == theirs.Policy &&
 		own.Inactive == theirs.Inactive && own.SelfMade == theirs.SelfMade && (theirs.Bindings == nil || proto.Equal(own.Bindings, theirs.Bindings)) &&
-		slices.Equal(state.GrantsFromPB(own.Grants), state.GrantsFromPB(theirs.Grants)) &&
+		areSameGrants(own.Grants, theirs.Grants) &&
 		max(own.DueUnixMs-theirs.EndsUnixMs, theirs.EndsUnixMs-own.DueUnixMs) <= sameEndMs
 }

@@ -194,6 +194,10 @@ func (w wantedIdentity) plan(ctx context.Context, p *Plan, s *Setup, sdk *client
 	trial := proto.CloneOf(q)
 	trial.DryRun = true
 	tried, err := c.PutIdentity(ctx, trial)
+	if protocol.KindOf(err) == protocol.Unsupported {
+		p.refuseUntilFinalized(subject, current.GetGrants(), q.Identity.GetGrants(), changes == nil, err)
+		return nil
+	}
 	if protocol.KindOf(err) == protocol.Conflict { // It would pass rights on to a namesake, which must not stop a server's start.
 		subject.Refused = protocol.AsError(err).Detail
 		p.add(nil, subject)
@@ -222,6 +226,9 @@ func (w wantedIdentity) plan(ctx context.Context, p *Plan, s *Setup, sdk *client
 	}
 	for kind, name := range identitysetting.References(q.GetIdentity()) {
 		refusal, err := s.findMissing(ctx, c, kind, w.owner, name)
+		if p.refusesCreation(kind.Name(), name) {
+			refusal = fmt.Sprintf("the %s %s cannot be created", kind.Name(), protocol.Quote(name))
+		}
 		if changes[0].Refused = cmp.Or(changes[0].Refused, refusal); err != nil {
 			return err
 		}

@@ -235,9 +235,15 @@ func (k wantedKey) plan(ctx context.Context, p *Plan, s *Setup, c *client.Client
 	}
 	trial := proto.CloneOf(q)
 	if trial.DryRun = true; current == nil && k.user != "" { // An earlier step may create the user.
-		trial.User, trial.Grants = "", []*pb.Grant{{Verbs: uint32(access.Read)}}
+		if trial.User = ""; len(trial.Grants) == 0 {
+			trial.Grants = []*pb.Grant{{Verbs: uint32(access.Read)}}
+		}
 	}
 	resp, err := operator.ImportKey(ctx, trial)
+	if protocol.KindOf(err) == protocol.Unsupported {
+		p.refuseUntilFinalized(subject, current.GetGrants(), q.Grants, current != nil, err)
+		return nil
+	}
 	if protocol.KindOf(err) == protocol.PreconditionFailed {
 		return k.planConflict(ctx, p, operator, subject, current, err)
 	} else if err != nil {

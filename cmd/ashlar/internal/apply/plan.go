@@ -99,10 +99,10 @@ func (p *Plan) refuse(matches func(Change) bool, reason string) {
 	}
 }
 
-// refusesUser reports whether the creation of the user with this name is refused.
-func (p *Plan) refusesUser(name string) bool {
+// refusesCreation reports whether the creation of the identity with this kind and name is refused.
+func (p *Plan) refusesCreation(kind, name string) bool {
 	return name != "" && slices.ContainsFunc(p.Changes(), func(c Change) bool {
-		return c.Kind == "user" && c.Setting == "" && isRefused(c) && strings.EqualFold(c.Name, name)
+		return c.Kind == kind && c.Setting == "" && isRefused(c) && strings.EqualFold(c.Name, name)
 	})
 }
 
@@ -153,7 +153,7 @@ func (s *Setup) Plan(ctx context.Context, c *client.Client) (*Plan, error) {
 			if k.isRevoked != isRevoked {
 				continue
 			}
-			if !k.isRevoked && p.refusesUser(k.user) {
+			if !k.isRevoked && p.refusesCreation("user", k.user) {
 				p.add(nil, Change{Kind: "key", Name: k.name, Refused: "its user cannot be created"})
 			} else if err := k.plan(ctx, p, s, c); err != nil {
 				return nil, err

@@ -13,6 +13,8 @@ type Key struct {
 	// Owner is missing for the default owner, and Policy if the key has none.
 	Owner  string `json:"owner,omitempty"`
 	Policy string `json:"policy,omitempty"`
+	// Bindings has the owner of each named bucket that is bound to another owner than the key's.
+	Bindings map[string]string `json:"bindings,omitempty"`
 	// A key with a User has that user's rights, which Allow and Policy only limit.
 	User     string `json:"user,omitempty"`
 	Inactive bool   `json:"inactive,omitempty"`
@@ -31,10 +33,17 @@ type Key struct {
 
 // KeyOf converts the response of a metaserver.
 func KeyOf(k *pb.KeyInfo, secret string) Key {
+	var bindings map[string]string
+	for _, b := range k.GetBindings().GetBuckets() {
+		if bindings == nil {
+			bindings = map[string]string{}
+		}
+		bindings[b.GetBucket()] = b.GetOwner()
+	}
 	return Key{
 		ID: k.GetId(), Name: k.GetName(), CreatedUnixMs: k.GetCreatedUnixMs(), UsedUnixMs: k.GetUsedUnixMs(),
 		EndsUnixMs: k.GetEndsUnixMs(), OldSecretEndsUnixMs: k.GetOldSecretEndsUnixMs(), Ended: k.GetEnded(), Secret: secret,
-		Owner: k.GetOwner(), Policy: k.GetPolicy(), Allow: DescribeGrants(k.GetGrants()),
+		Owner: k.GetOwner(), Policy: k.GetPolicy(), Allow: DescribeGrants(k.GetGrants()), Bindings: bindings,
 		User: k.GetUser(), Inactive: k.GetInactive(), SelfMade: k.GetSelfMade(), Paused: k.GetPaused(),
 	}
 }

@@ -3,6 +3,7 @@ package access
 import (
 	"context"
 	"errors"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -384,6 +385,9 @@ func printKey(a *app.App, k report.Key) error {
 		rows = append(rows, []string{"owner", text.SafeName(k.Owner)})
 	}
 	rows = append(rows, []string{"may", keyRightsText(k) + keyState(k)}, []string{"ends", keyExpiry(k)}, []string{"last use", dateText(k.UsedUnixMs)})
+	for _, bucket := range slices.Sorted(maps.Keys(k.Bindings)) {
+		rows = append(rows, []string{"bound to", "bucket " + text.SafeName(bucket) + " of owner " + text.SafeName(k.Bindings[bucket])})
+	}
 	if k.OldSecretEndsUnixMs > 0 {
 		rows = append(rows, []string{"old secret ends", dateText(k.OldSecretEndsUnixMs)})
 	}

@@ -15,7 +15,8 @@ import (
 
 func keySetCommand(a *app.App) *cobra.Command {
 	var rights keyRights
-	var inactive, rebind bool
+	var inactive bool
+	var rebind []string
 	cmd := &cobra.Command{
 		Use: "set ID|NAME", Short: "Change what a key may do", Args: cobra.ExactArgs(1),
 		Long: "set changes what you give and keeps the rest, also the secret. --allow replaces all grants of the key.\n\n" +
@@ -32,7 +33,7 @@ func keySetCommand(a *app.App) *cobra.Command {
 				q.Inactive = &inactive
 			}
 			q.Rebind = rebind
-			keepsRest := q.KeepName && q.KeepGrants && q.Owner == nil && q.Policy == nil && !rebind
+			keepsRest := q.KeepName && q.KeepGrants && q.Owner == nil && q.Policy == nil && len(rebind) == 0
 			if keepsRest && q.Inactive == nil {
 				return protocol.Errorf(protocol.InvalidArgument, "nothing to change; give one of --allow, --name, --owner, --policy, --inactive, --rebind")
 			}
@@ -65,6 +66,6 @@ func keySetCommand(a *app.App) *cobra.Command {
 	}
 	rights.bindChangeable(cmd)
 	cmd.Flags().BoolVar(&inactive, "inactive", false, "refuse this key of a user until --inactive=false")
-	cmd.Flags().BoolVar(&rebind, "rebind", false, "let the key reach the buckets that it names, also those that have got another owner since")
+	cmd.Flags().StringArrayVar(&rebind, "rebind", nil, "let the key reach this `bucket`, which has got another owner since the key named it")
 	return cmd
 }
