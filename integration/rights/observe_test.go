@@ -153,7 +153,10 @@ func readOutcome(response *http.Response, sendErr error) (body []byte, allowed b
 	defer response.Body.Close()
 	body, err = io.ReadAll(response.Body)
 	hasCode := func(code string) bool { return strings.Contains(string(body), "<Code>"+code+"</Code>") }
-	refusals := []string{"AccessDenied", "InvalidAccessKeyId", "InvalidClientTokenId", "ExpiredToken", "InvalidIdentityToken", "MissingAuthenticationToken"}
+	refusals := []string{
+		"AccessDenied", "InvalidAccessKeyId", "InvalidClientTokenId", "ExpiredToken", "InvalidIdentityToken", "MissingAuthenticationToken",
+		"SignatureDoesNotMatch", "InvalidToken",
+	}
 	if allowed = response.StatusCode == http.StatusOK; !allowed && !slices.ContainsFunc(refusals, hasCode) {
 		err = fmt.Errorf("%s: %s", response.Status, body)
 	}

@@ -130,35 +130,45 @@ func TestDisablingGivesNothing(t *testing.T) {
 }
 
 func TestForkRevealsNoMoreThanItsSource(t *testing.T) {
-	// A fork's past begins with the source's present.
-	revealedBy := map[string]string{"GetObject": "GetObject", "ReadPast": "GetObject", "GetObjectTagging": "GetObjectTagging", "ListBucket": "ListBucket", "ListPast": "ListBucket"}
 	inWorlds(t, func(w *world) {
 		for _, source := range shuffle(w.rand, buckets) {
 			fork := pick(w.rand, "docs-", "test-") + source
-			w.fork(source, fork)
-			seen, revealed := w.observe(w.principals, w.roles, []string{source, fork}), rights{}
-			for q := range seen {
-				if plain := revealedBy[q.action]; plain != "" && q.bucket == fork && !seen[request{q.who, plain, source, q.name}] && !seen[request{q.who, q.action, source, q.name}] {
-					revealed[q] = true
-				}
-			}
-			w.expectNone("the fork of "+source+" reveals", revealed.beyond(nil))
+			w.copyBucket("bucket", "fork", source, fork)
+			seen := w.observe(w.principals, w.roles, []string{source, fork})
+			w.expectNone("the fork of "+source+" reveals", seen.revealedBy(fork, seen, source))
 		}
 	})
 }
 
-// fork removes rules until the fork is no longer refused. So it tests a world that is only just accepted.
-func (w *world) fork(source, fork string) {
-	_, err := w.Try("bucket", "fork", source, fork)
+// revealedBy lists what r may read in a copy, and what ofSource may not read in its source.
+func (r rights) revealedBy(copied string, ofSource rights, source string) []string {
+	// A copy's past begins with the source's present.
+	present := map[string]string{"GetObject": "GetObject", "ReadPast": "GetObject", "GetObjectTagging": "GetObjectTagging", "ListBucket": "ListBucket", "ListPast": "ListBucket"}
+	revealed := rights{}
+	for q := range r {
+		plain, reads := present[q.action]
+		isKnown := ofSource[request{q.who, plain, source, q.name}] || ofSource[request{q.who, q.action, source, q.name}]
+		if reads && q.bucket == copied && !isKnown {
+			revealed[q] = true
+		}
+	}
+	return revealed.beyond(nil)
+}
+
+// copyBucket removes rules until a command is no longer refused. So it tests a world that is only just accepted.
+func (w *world) copyBucket(command ...string) (hasRemoved bool) {
+	_, err := w.Try(command...)
+	hasRemoved = err != nil
 	for _, h := range shuffle(w.rand, w.holders) {
 		if err != nil && len(h.rules) > 0 && !strings.HasPrefix(h.name, "trust") && !strings.Contains(h.name, "bucket") {
 			h.rules = nil
 			h.store(nil)
 			w.t.Logf("the %s is emptied after: %v", h.name, err)
-			_, err = w.Try("bucket", "fork", source, fork)
+			_, err = w.Try(command...)
 		}
 	}
 	w.must(err)
+	return hasRemoved
 }
 
 func TestFailoverGivesNothing(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -40,20 +41,30 @@ type site struct {
 	admin    *admin.Client
 	// sessions has the last one of each role. It is tried further when nobody can assume the role any more.
 	sessions map[string]credentials
+	// disks are the folders of the next start, and started is what the first one has printed.
+	disks   []string
+	started server.Started
 }
 
+var serverFlags = []string{"--allow-public", "--no-console", "--log-level", "error"}
+
 func startSite(t *testing.T) *site {
-	s := &site{Machine: server.NewMachine(t, ashlar, nil), t: t, sessions: map[string]credentials{}}
-	started := s.Start("data", "--allow-public", "--no-console", "--log-level", "error")
-	s.endpoint, s.http = started.Endpoint, &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: atOnce}}
+	s := &site{Machine: server.NewMachine(t, ashlar, nil), t: t, sessions: map[string]credentials{}, disks: []string{"data"}}
+	s.started = s.Start(slices.Concat(s.disks, serverFlags)...)
+	s.endpoint, s.http = s.started.Endpoint, &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: atOnce}}
 	t.Cleanup(s.http.CloseIdleConnections)
 	login := s.logIn("admin")
 	var err error
-	s.sdk, err = client.Open(t.Context(), client.Config{Endpoints: started.Endpoints, TLS: trust.Files{Cert: login, Key: login, CA: login}})
+	s.sdk, err = client.Open(t.Context(), client.Config{Endpoints: s.started.Endpoints, TLS: trust.Files{Cert: login, Key: login, CA: login}})
 	s.must(err)
 	t.Cleanup(func() { _ = s.sdk.Close() })
 	s.admin = admin.New(s.sdk)
 	return s
+}
+
+func (s *site) restart() {
+	s.Stop()
+	s.Start(slices.Concat(s.disks, serverFlags)...)
 }
 
 // logIn returns the file of a new login.

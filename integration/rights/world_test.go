@@ -110,12 +110,7 @@ func (w *world) addOwner(owner, bucket string, groups, users []string) {
 		w.update(role, func(x *pb.Identity) { x.TrustPolicy = document(append(rules, idleTrust)...) })
 	}, allow, allow, allow, pick(w.rand, allow, deny))
 
-	_, err := w.sdk.CreateBucket(w.t.Context(), bucket, client.BucketChange{Owner: &owner})
-	w.must(err)
-	for _, name := range objects {
-		_, err := w.sdk.Put(w.t.Context(), bucket, name, strings.NewReader(name))
-		w.must(err)
-	}
+	w.fillBucket(bucket, owner)
 	w.addHolder("policy of bucket "+bucket, func(effect string) object {
 		s := w.drawStatement(effect, bucket)
 		who := w.drawPrincipal()
@@ -130,6 +125,15 @@ func (w *world) addOwner(owner, bucket string, groups, users []string) {
 		}
 		w.must(w.sdk.SetBucketPolicy(w.t.Context(), bucket, text))
 	}, allow, allow, deny)
+}
+
+func (w *world) fillBucket(bucket, owner string) {
+	_, err := w.sdk.CreateBucket(w.t.Context(), bucket, client.BucketChange{Owner: &owner})
+	w.must(err)
+	for _, name := range objects {
+		_, err := w.sdk.Put(w.t.Context(), bucket, name, strings.NewReader(name))
+		w.must(err)
+	}
 }
 
 // addIdentity creates x with permissions, and an inline policy with statements of these effects.
@@ -150,7 +154,7 @@ func (w *world) addIdentity(x *pb.Identity, effects ...string) *pb.IdentityRef {
 			for _, rule := range rules {
 				text := rule["Gives"].(string)
 				if g, err := access.ParseGrant(text); err == nil {
-					row.Grants = append(row.Grants, &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix})
+					row.Grants = append(row.Grants, identities.GrantToPB(g))
 				} else if !slices.Contains(row.Attached, text) {
 					row.Attached = append(row.Attached, text)
 				}
