@@ -86,7 +86,9 @@ func TestPoliciesSeeTheBrowser(t *testing.T) {
 		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
 		b := signIn(t, c.URL, &http.Transport{DialContext: dialer.DialContext})
 		expectOpen(t, b, "far")
-		expectOpen(t, b, "far", forwardedFor, "127.0.0.1", forwardedProto, "https")
+		// What an untrusted peer forwards can only close a bucket.
+		expectOpen(t, b, "", forwardedFor, "127.0.0.1", forwardedProto, "https")
+		expectOpen(t, b, "far", forwardedFor, "192.0.2.7", forwardedProto, "https")
 	})
 
 	t.Run("over HTTPS", func(t *testing.T) {

@@ -63,7 +63,7 @@ func TestIdentities(t *testing.T) {
 	if strings.Contains(user.Body, "<script>a") {
 		t.Error("the description has become markup")
 	}
-	if prefix := read(identities.Group, "staff").GetGrants()[1].GetPrefix(); prefix != "a " {
+	if prefix := read(identities.Group, "staff").GetGrants()[1].GetPrefix(); prefix != "a /" {
 		t.Errorf("the prefix has become %q", prefix)
 	}
 	op.Get("/groups/view?name=staff").Expect(200, "Members user ann")
