@@ -119,6 +119,6 @@ func (s *story) failOver() string {
 	s.Kill()
 	second.Run("replicate", "promote", "--all")
 	s.refute(copyIsNoMoreOpen, s.observeAt(second).beyond(before))
-	s.site, s.copies, s.endedLogins = second, nil, nil
+	s.site, s.copies, s.shared, s.endedLogins = second, nil, nil, nil
 	return "a failover"
 }

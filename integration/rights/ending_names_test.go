@@ -22,8 +22,21 @@ func (s *story) addProgram(owner, grant string) principal {
 // addToPolicy adds a statement about all objects to the policy of a bucket.
 func (s *story) addToPolicy(bucket, effect, who string) {
 	h := s.holders[slices.IndexFunc(s.holders, func(h *holder) bool { return h.name == "policy of bucket "+bucket })]
-	h.rules = append(h.rules, object{"Effect": effect, "Action": "s3:GetObject", "Resource": "arn:aws:s3:::" + bucket + "/*", "Principal": object{"AWS": who}})
+	h.rules = append(h.rules, allowOrDenyReads(bucket, effect, who))
 	h.store(h.rules)
+}
+
+// shareWith admits a principal to a new bucket, and to one with random rules.
+func (s *story) shareWith(who string) {
+	bucket := s.newName("shared")
+	s.fillBucket(bucket, home)
+	s.must(s.sdk.SetBucketPolicy(s.t.Context(), bucket, document(allowOrDenyReads(bucket, allow, who))))
+	s.shared = append(s.shared, bucket)
+	s.addToPolicy(pick(s.rand, buckets...), allow, who)
+}
+
+func allowOrDenyReads(bucket, effect, who string) object {
+	return object{"Effect": effect, "Action": "s3:GetObject", "Resource": "arn:aws:s3:::" + bucket + "/*", "Principal": object{"AWS": who}}
 }
 
 func (s *story) emptyBucket(bucket string) {
@@ -69,9 +82,9 @@ func (s *story) reuseUserName() string {
 	user := func(name string) *pb.Identity { return &pb.Identity{Kind: identities.User, Owner: owner, Name: name} }
 	s.put(user(name))
 	s.addKey(&pb.KeyCreateRequest{Name: "former " + name, Owner: owner, User: name})
-	isAdmitted := s.names%3 > 0
-	for i := 0; isAdmitted && i < len(buckets); i++ {
-		s.addToPolicy(buckets[i], allow, arn(owner, "user/"+name))
+	isAdmitted := len(s.shared) == 0 || s.rand.IntN(2) == 0
+	if isAdmitted {
+		s.shareWith(arn(owner, "user/"+name))
 	}
 	s.Run("user", "delete", name, "--owner", owner)
 	s.endLast()
@@ -100,7 +113,7 @@ func (s *story) reuseRoleName() string {
 	if !ok {
 		s.t.Fatalf("%s cannot assume %s", driver, name)
 	}
-	s.addToPolicy(pick(s.rand, buckets...), allow, arn(home, "role/"+name))
+	s.shareWith(arn(home, "role/"+name))
 	s.Run("role", "delete", name)
 	s.ended = append(s.ended, principal{name: "a session of the deleted " + name, credentials: session})
 	if !s.createAgain(role(name)) {

@@ -26,6 +26,8 @@ type story struct {
 	clientLogin string
 	// foreign are buckets with a used name, whose owner has no key.
 	foreign []string
+	// shared are buckets whose policy admits one deleted user or role, and nobody else.
+	shared []string
 	// twins maps a principal to one that differs only in a name that was never used.
 	twins map[string]string
 	// ended are credentials that were taken away, and endedLogins are files of removed disks.
@@ -78,7 +80,7 @@ func (s *story) refute(rule string, requests []string) {
 }
 
 func (s *story) check() {
-	all := slices.Concat(buckets, s.foreign)
+	all := slices.Concat(buckets, s.foreign, s.shared)
 	for _, c := range s.copies {
 		all = append(all, c.name)
 	}

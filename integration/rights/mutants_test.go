@@ -31,7 +31,7 @@ var mutants = []mutant{
 	{"metaserver/state/identity_names.go", "WasNameUsed", "false, nil", nameIsNoIdentity, []step{(*story).reuseUserName, (*story).reuseRoleName}},
 	{"metaserver/state/key_former.go", "retireSecret", "", takenIsGone, []step{(*story).startWithOldSecret}},
 	{"cmd/ashlar/internal/apply/first_key.go", "planFormerFirstKeys", "nil", takenIsGone, []step{(*story).changeSecret}},
-	{"metaserver/state/node_revoke.go", "revokeWithNode", "nil", takenIsGone, []step{(*story).swapDisk}},
+	{"cmd/ashlar/internal/server/machine/login.go", "revokeFormerLogins", "nil", takenIsGone, []step{(*story).swapDisk}},
 	{"metaserver/api/authz_fork.go", "protectPublication", "nil", copyIsNoMoreOpen, []step{(*story).publishSnapshot}},
 }
 
