@@ -27,9 +27,9 @@ func (s *story) addToPolicy(bucket, effect, who string) {
 }
 
 // shareWith admits a principal to a new bucket, and to one with random rules.
-func (s *story) shareWith(who string) {
-	bucket := s.newName("shared")
-	s.fillBucket(bucket, home)
+func (s *story) shareWith(owner, name string) {
+	bucket, who := s.newName("shared"), arn(owner, name)
+	s.fillBucket(bucket, owner)
 	s.must(s.sdk.SetBucketPolicy(s.t.Context(), bucket, document(allowOrDenyReads(bucket, allow, who))))
 	s.shared = append(s.shared, bucket)
 	s.addToPolicy(pick(s.rand, buckets...), allow, who)
@@ -84,7 +84,7 @@ func (s *story) reuseUserName() string {
 	s.addKey(&pb.KeyCreateRequest{Name: "former " + name, Owner: owner, User: name})
 	isAdmitted := len(s.shared) == 0 || s.rand.IntN(2) == 0
 	if isAdmitted {
-		s.shareWith(arn(owner, "user/"+name))
+		s.shareWith(owner, "user/"+name)
 	}
 	s.Run("user", "delete", name, "--owner", owner)
 	s.endLast()
@@ -113,7 +113,7 @@ func (s *story) reuseRoleName() string {
 	if !ok {
 		s.t.Fatalf("%s cannot assume %s", driver, name)
 	}
-	s.shareWith(arn(home, "role/"+name))
+	s.shareWith(home, "role/"+name)
 	s.Run("role", "delete", name)
 	s.ended = append(s.ended, principal{name: "a session of the deleted " + name, credentials: session})
 	if !s.createAgain(role(name)) {

@@ -86,9 +86,23 @@ func (s *story) swapDisk() string {
 }
 
 func (s *story) findWorkingLogins() []string {
+	if len(s.endedLogins) == 0 {
+		return nil
+	}
+	var members []struct {
+		Address string `json:"client_address"`
+	}
+	s.must(json.Unmarshal([]byte(s.AwaitSuccess("member", "list", "-o", "json")), &members))
+	var endpoints []string
+	for _, m := range members {
+		endpoints = append(endpoints, m.Address)
+	}
+	listWith := func(file string) []string {
+		return []string{"ls", "--endpoints", strings.Join(endpoints, ","), "--connect-timeout", "2s", "--tls-cert", file, "--tls-key", file, "--tls-ca", "ca.pem"}
+	}
+	s.AwaitSuccess(listWith("admin.pem")...) // A refusal means something only if a valid login works.
 	return slices.DeleteFunc(slices.Clone(s.endedLogins), func(file string) bool {
-		endpoints := strings.Join(s.started.Endpoints, ",")
-		_, err := s.Try("ls", "--endpoints", endpoints, "--connect-timeout", "2s", "--tls-cert", file, "--tls-key", file, "--tls-ca", "ca.pem")
+		_, err := s.Try(listWith(file)...)
 		return err != nil
 	})
 }
