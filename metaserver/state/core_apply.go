@@ -102,13 +102,16 @@ func (a *applier) runEntry(data []byte) []*record.Result {
 // all replicas must behave alike.
 func decodeCommands(data []byte, level uint32) ([]*record.Command, error) {
 	var e record.Entry
-	if level >= 5 {
-		err := e.UnmarshalAtLevel(data, level)
-		return e.Commands, err
+	data = wrapIrregularGrants(data, grantsInEntry)
+	if level < 5 {
+		data = wrapLimits(data, identityInEntry)
 	}
-	err := e.UnmarshalAtLevel(wrapLimits(data, identityInEntry), level)
+	err := e.UnmarshalAtLevel(data, level)
 	for _, c := range e.Commands {
-		unwrapLimits(c.GetPutStandbyKey().GetRow())
+		unwrapGrantsOfCommand(c)
+		if level < 5 {
+			unwrapLimits(c.GetPutStandbyKey().GetRow())
+		}
 	}
 	return e.Commands, err
 }

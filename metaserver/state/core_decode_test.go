@@ -65,16 +65,49 @@ var storedWhole = []protoreflect.FullName{
 	"ashlar.record.v1.PutStandbyKey.row",
 }
 
+// laterFields counts the fields that such messages have got all the same. TestLevel4StoresLimitAsUnknown and
+// TestLevel9StoresLaterFieldsAlike cover those that a client can choose. A KeyInfo is encoded by a metaserver.
+var laterFields = map[protoreflect.Name]int{"Identity": 1, "Grant": 2, "KeyInfo": 1}
+
+// TestLevel9StoresLaterFieldsAlike: release 0.9 stores any bytes in the later fields of a key's grant, and keeps them when
+// it writes the row again. This build stores the same bytes, and can read the rows.
+func TestLevel9StoresLaterFieldsAlike(t *testing.T) {
+	field := func(number uint64, kind protowire.Type, value string) string {
+		return string(protowire.AppendVarint(nil, number<<3|uint64(kind))) + value
+	}
+	b, canonical := newLimitTest(t, 9), string(marshal(t, &pb.Grant{IsPlace: true}))
+	b.unchecked = true // Check reports such rows as not canonical.
+	for i, unknown := range []string{
+		canonical, canonical + canonical, field(1330, protowire.VarintType, "\x00"), field(1331, protowire.VarintType, "\x05"),
+		field(1330, protowire.BytesType, "\x01\xff"), field(1330+1<<32, protowire.VarintType, "\x01"),
+		field(900, protowire.VarintType, "\x01") + canonical, canonical + field(19000, protowire.BytesType, "\x01a"),
+	} {
+		grant := &pb.Grant{Verbs: 1, Bucket: "docs", Prefix: "a/"}
+		grant.ProtoReflect().SetUnknown([]byte(unknown))
+		id, grants := "the-key-"+string(rune('a'+i)), []*pb.Grant{grant}
+		want := protowire.AppendBytes(nil, marshal(t, grant))
+		b.mustApply(&record.Command{Body: &record.Command_ImportKey{ImportKey: &record.ImportKey{Id: id, Grants: grants, Sealed: []byte("first")}}})
+		b.mustApply(&record.Command{Body: &record.Command_RotateKey{RotateKey: &record.RotateKey{Id: id, Sealed: []byte("second")}}})
+		if key, err := state.FindKey(b.table, id); err != nil || !bytes.Contains(marshal(t, key.Key), want) {
+			t.Errorf("with %x: stored %v, %v", unknown, key, err)
+		}
+		row := &record.StandbyKey{Standby: &pb.StandbyKey{Key: &pb.KeyInfo{Id: id, Grants: grants}, Source: idOf("other")}, Sealed: []byte("first")}
+		b.mustApply(&record.Command{Body: &record.Command_PutStandbyKey{PutStandbyKey: &record.PutStandbyKey{Id: id, Row: row}}})
+		if got, _, err := b.table.Get([]byte("Q" + id)); err != nil || !bytes.Equal(got, marshal(t, row)) {
+			t.Errorf("with %x: stored %x as a standby key, %v", unknown, got, err)
+		}
+		if list, err := state.ListStandbyKeys(b.table, &pb.KeyStandbyListRequest{}); err != nil || len(list.Keys) != i+1 {
+			t.Errorf("with %x: listed %v, %v", unknown, list, err)
+		}
+	}
+}
+
 // TestLevel4StoresUnknownFields is TestLevel2StoresUnknownFields for what level 4 adds.
 func TestLevel4StoresUnknownFields(t *testing.T) {
 	put, released := &record.PutStandbyKey{}, readReleasedFields(t, 4)
 	fillField(put.ProtoReflect(), put.ProtoReflect().Descriptor().Fields().ByName("row"), 5)
 	released.visit(put.Row.ProtoReflect(), func(m protoreflect.Message) {
-		known := len(released.of(m))
-		if _, ok := m.Interface().(*pb.Identity); ok {
-			known++ // TestLevel4StoresLimitAsUnknown
-		}
-		if d := m.Descriptor(); d.Fields().Len() != known {
+		if d := m.Descriptor(); d.Fields().Len() != len(released.of(m))+laterFields[d.Name()] {
 			t.Errorf("%s has a new field", d.FullName())
 		}
 		m.SetUnknown([]byte("\x78\x01"))
@@ -132,7 +165,7 @@ func TestLevel3StoresUnknownFields(t *testing.T) {
 func TestLevel2StoresUnknownFields(t *testing.T) {
 	grant, version := &pb.Grant{}, &pb.Version{}
 	for _, m := range []protoreflect.Message{grant.ProtoReflect(), version.ProtoReflect()} {
-		if d := m.Descriptor(); d.Fields().Len() != len(readReleasedFields(t, 2)[d.Name()]) {
+		if d := m.Descriptor(); d.Fields().Len() != len(readReleasedFields(t, 2)[d.Name()])+laterFields[d.Name()] {
 			t.Errorf("%s has a new field", d.Name())
 		}
 		m.SetUnknown([]byte("\x78\x01"))

@@ -54,11 +54,16 @@ func decodeSharingInline(key, value []byte, o *record.Object) error {
 	return decode(key, value, o)
 }
 
-func decode(key, value []byte, out row) error {
-	if err := out.UnmarshalVT(value); err != nil {
-		if standby, ok := out.(*record.StandbyKey); ok && decodeStandbyOfLevel4(value, standby) == nil {
-			return nil
-		}
+func decode(key, value []byte, out row) (err error) {
+	switch out := out.(type) {
+	case *record.Key:
+		err = decodeKeyRow(value, out)
+	case *record.StandbyKey:
+		err = decodeStandbyRow(value, out)
+	default:
+		err = out.UnmarshalVT(value)
+	}
+	if err != nil {
 		return protocol.Errorf(protocol.Corrupt, "the row at key %x is damaged: %w", key, err)
 	}
 	return nil

@@ -1,10 +1,12 @@
 package state
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/planetscale/vtprotobuf/protohelpers"
 	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
 )
@@ -25,28 +27,47 @@ var (
 	identityInEntry      = slices.Concat([]protowire.Number{1, 400, 2}, identityInStandbyRow)
 )
 
-// wrapLimits wraps the field limit in the identities at path. It also wraps fields that look like a wrapper.
+// wrapLimits wraps the field limit in the identities at path.
 func wrapLimits(message []byte, path []protowire.Number) []byte {
-	return replaceFields(message, func(number protowire.Number, field, value []byte) []byte {
-		switch {
-		case len(path) == 0 && (number == limitField || number == wrapperField):
-			return encodeBytesField(wrapperField, field)
-		case len(path) > 0 && number == path[0]:
-			if wrapped := wrapLimits(value, path[1:]); !slices.Equal(wrapped, value) {
-				return encodeBytesField(number, wrapped)
-			}
+	return replaceAt(message, path, func(identity []byte) []byte { return wrapFields(identity, limitField) })
+}
+
+// unwrapLimits undoes wrapLimits in a decoded row, which may be nil.
+func unwrapLimits(row *record.StandbyKey) {
+	if x := row.GetStandby().GetIdentity(); x != nil {
+		unwrapFields(x)
+	}
+}
+
+// replaceAt replaces the messages to which path leads. It returns message itself if none changes.
+func replaceAt(message []byte, path []protowire.Number, replace func([]byte) []byte) []byte {
+	if len(path) == 0 {
+		return replace(message)
+	}
+	return replaceFields(message, func(number protowire.Number, _, value []byte) []byte {
+		if number != path[0] {
+			return nil
+		}
+		if next := replaceAt(value, path[1:], replace); !bytes.Equal(next, value) {
+			return encodeBytesField(number, next)
 		}
 		return nil
 	})
 }
 
-// unwrapLimits undoes wrapLimits in a decoded row, which may be nil.
-func unwrapLimits(row *record.StandbyKey) {
-	x := row.GetStandby().GetIdentity()
-	if x == nil {
-		return
-	}
-	x.ProtoReflect().SetUnknown(replaceFields(x.ProtoReflect().GetUnknown(), func(number protowire.Number, _, value []byte) []byte {
+// wrapFields wraps the fields with these numbers, and those that look like a wrapper.
+func wrapFields(message []byte, numbers ...protowire.Number) []byte {
+	return replaceFields(message, func(number protowire.Number, field, _ []byte) []byte {
+		if number == wrapperField || slices.Contains(numbers, number) {
+			return encodeBytesField(wrapperField, field)
+		}
+		return nil
+	})
+}
+
+// unwrapFields turns the wrapped fields of a decoded message into unknown ones.
+func unwrapFields(m proto.Message) {
+	m.ProtoReflect().SetUnknown(replaceFields(m.ProtoReflect().GetUnknown(), func(number protowire.Number, _, value []byte) []byte {
 		if number == wrapperField {
 			return value
 		}
