@@ -170,7 +170,7 @@ func TestGatewayJoins(t *testing.T) {
 // without a token. One that was revoked meanwhile, or whose certificate has expired, stays out.
 func TestGatewaysThatAreGoneLeaveNoKey(t *testing.T) {
 	j := startJoined(t, "")
-	unrecord := "ashlar rm ashlar.s3/gateway/$(hostname)/" + j.hosts["web"].Address + ":7480; "
+	unrecord := "ashlar rm --force ashlar.s3/gateway/$(hostname)/" + j.hosts["web"].Address + ":7480; "
 	for _, name := range []string{"off", "revoked", "expired"} {
 		var err error
 		j.hosts[name], err = j.network.Add(name)
@@ -178,7 +178,7 @@ func TestGatewaysThatAreGoneLeaveNoKey(t *testing.T) {
 		j.start(name, j.line+j.tokenFlag("gateway"))
 		j.awaitSuccess("grep -q 'serves S3 clients' " + name + ".log")
 		j.kills[name]()
-		unrecord += "ashlar rm ashlar.s3/gateway/$(hostname)/" + j.hosts[name].Address + ":7480; "
+		unrecord += "ashlar rm --force ashlar.s3/gateway/$(hostname)/" + j.hosts[name].Address + ":7480; "
 	}
 	revoked := strings.Fields(j.must("ashlar key list | grep 'gateway " + j.hosts["revoked"].Address + " '"))[0]
 	j.check(j.network.Isolate(j.hosts["web"]))
