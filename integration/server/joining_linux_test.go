@@ -206,7 +206,8 @@ func TestAMachineJoinsAfterItsSlips(t *testing.T) {
 	t.Log("it has founded a cluster of its own")
 	two.Start("disk", "--listen", two.Address)
 	two.Stop()
-	setAsideAsPrinted(t, two.Refused(right...))
+	expect(t, two.Refused(right...), "start this server without the key")
+	setAsideAsPrinted(t, two.Refused(right[:len(right)-2]...))
 
 	t.Log("a wrong token, without the root key")
 	expect(t, two.Refused("disk", "--listen", two.Address, "--join", one.Address, "--token", createToken(one, "block")), "--token")
