@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
 // addCopy first denies the source to a key for all buckets, so that a copy without the Deny is noticed.
@@ -14,9 +15,15 @@ func (s *story) addCopy(source, name string, command ...string) {
 	owner := []string{home, tenant}[slices.Index(buckets, source)]
 	denied := s.addProgram(owner, "read,list:*")
 	s.addToPolicy(source, deny, arn(owner, "user/"+denied.ID))
-	if s.copyBucket(command...) {
+	hasRemoved, err := s.copyBucket(command...)
+	if hasRemoved {
 		s.copies = nil // They were accepted under other rules.
 	}
+	if err != nil && strings.Contains(err.Error(), "--accept-wider-access") {
+		s.t.Log("the copy stays refused: ", err)
+		return
+	}
+	s.must(err)
 	c := bucketCopy{name: name, source: source, allowed: rights{}}
 	for _, p := range s.principals {
 		c.principals = append(c.principals, p.name)
@@ -102,6 +109,7 @@ func (s *story) failOver() string {
 	second := startSite(s.t)
 	s.Run("key", "create", "--allow", "replicate", "--allow", "secrets", "--save", "site.key")
 	replicate := []string{"replicate", "--keys", "--from-login", s.clientLogin, "--from-key", filepath.Join(s.Dir, "site.key")}
+	replicate = append(replicate, "--from", strings.Join(s.listMetaservers(), ","))
 	for _, bucket := range slices.Concat(buckets, s.foreign) {
 		s.Run("bucket", "set", bucket, "--feed", "1d")
 		replicate = append(replicate, "--include", bucket)

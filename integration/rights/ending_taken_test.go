@@ -81,6 +81,7 @@ func (s *story) swapDisk() string {
 	s.AwaitSuccess("node", "drain", old, "--wait")
 	s.AwaitSuccess("node", "remove", old)
 	s.disks = s.disks[1:]
+	s.connect(s.listMetaservers()) // The only metaserver that the clients knew has left with the disk.
 	wait.For(func() bool { return len(s.findWorkingLogins()) == 0 })
 	return "swapping the first disk"
 }
@@ -89,14 +90,7 @@ func (s *story) findWorkingLogins() []string {
 	if len(s.endedLogins) == 0 {
 		return nil
 	}
-	var members []struct {
-		Address string `json:"client_address"`
-	}
-	s.must(json.Unmarshal([]byte(s.AwaitSuccess("member", "list", "-o", "json")), &members))
-	var endpoints []string
-	for _, m := range members {
-		endpoints = append(endpoints, m.Address)
-	}
+	endpoints := s.listMetaservers()
 	listWith := func(file string) []string {
 		return []string{"ls", "--endpoints", strings.Join(endpoints, ","), "--connect-timeout", "2s", "--tls-cert", file, "--tls-key", file, "--tls-ca", "ca.pem"}
 	}

@@ -133,7 +133,8 @@ func TestForkRevealsNoMoreThanItsSource(t *testing.T) {
 	inWorlds(t, func(w *world) {
 		for _, source := range shuffle(w.rand, buckets) {
 			fork := pick(w.rand, "docs-", "test-") + source
-			w.copyBucket("bucket", "fork", source, fork)
+			_, err := w.copyBucket("bucket", "fork", source, fork)
+			w.must(err)
 			seen := w.observe(w.principals, w.roles, []string{source, fork})
 			w.expectNone("the fork of "+source+" reveals", seen.revealedBy(fork, seen, source))
 		}
@@ -156,8 +157,8 @@ func (r rights) revealedBy(copied string, ofSource rights, source string) []stri
 }
 
 // copyBucket removes rules until a command is no longer refused. So it tests a world that is only just accepted.
-func (w *world) copyBucket(command ...string) (hasRemoved bool) {
-	_, err := w.Try(command...)
+func (w *world) copyBucket(command ...string) (hasRemoved bool, err error) {
+	_, err = w.Try(command...)
 	hasRemoved = err != nil
 	for _, h := range shuffle(w.rand, w.holders) {
 		if err != nil && len(h.rules) > 0 && !strings.HasPrefix(h.name, "trust") && !strings.Contains(h.name, "bucket") {
@@ -167,8 +168,7 @@ func (w *world) copyBucket(command ...string) (hasRemoved bool) {
 			_, err = w.Try(command...)
 		}
 	}
-	w.must(err)
-	return hasRemoved
+	return hasRemoved, err
 }
 
 func TestFailoverGivesNothing(t *testing.T) {

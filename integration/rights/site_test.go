@@ -54,13 +54,29 @@ func startSite(t *testing.T) *site {
 	s.started = s.Start(slices.Concat(s.disks, serverFlags)...)
 	s.endpoint, s.http = s.started.Endpoint, &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: atOnce}}
 	t.Cleanup(s.http.CloseIdleConnections)
-	login := s.logIn("admin")
-	var err error
-	s.sdk, err = client.Open(t.Context(), client.Config{Endpoints: s.started.Endpoints, TLS: trust.Files{Cert: login, Key: login, CA: login}})
-	s.must(err)
-	t.Cleanup(func() { _ = s.sdk.Close() })
-	s.admin = admin.New(s.sdk)
+	s.logIn("admin")
+	s.connect(s.started.Endpoints)
 	return s
+}
+
+// connect opens the operator's clients.
+func (s *site) connect(endpoints []string) {
+	login := filepath.Join(s.Dir, "admin.pem")
+	sdk, err := client.Open(s.t.Context(), client.Config{Endpoints: endpoints, TLS: trust.Files{Cert: login, Key: login, CA: login}})
+	s.must(err)
+	s.t.Cleanup(func() { _ = sdk.Close() })
+	s.sdk, s.admin = sdk, admin.New(sdk)
+}
+
+func (s *site) listMetaservers() (endpoints []string) {
+	var members []struct {
+		Address string `json:"client_address"`
+	}
+	s.must(json.Unmarshal([]byte(s.AwaitSuccess("member", "list", "-o", "json")), &members))
+	for _, m := range members {
+		endpoints = append(endpoints, m.Address)
+	}
+	return endpoints
 }
 
 func (s *site) restart() {
