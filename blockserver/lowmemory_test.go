@@ -9,7 +9,7 @@ import (
 
 func TestBodiesAreWrittenDirectlyUnlessMemoryIsLow(t *testing.T) {
 	t.Parallel()
-	const size = 200_000
+	const size = 400_000
 	n := startReady(t, func(cfg *Config) { cfg.Data[0].FS = crashfs.New(crashfs.Config{}) })
 	n.mustPut(randomBytes(1, size))
 	first := n.store.Disks()[0].WrittenDirectly

@@ -35,7 +35,7 @@ func (f watchedFile) ForgetCache(from int64) {
 // TestOnlyWarmCopiesStayInThePageCache, over HTTP and in a direct call.
 func TestOnlyWarmCopiesStayInThePageCache(t *testing.T) {
 	t.Parallel()
-	const size = 200_000
+	const size = 400_000
 	watch := &cacheWatch{FS: crashfs.New(crashfs.Config{})}
 	n := startReady(t, func(cfg *Config) { cfg.Data[0].FS = watch })
 	check := func(what string, warm bool) {

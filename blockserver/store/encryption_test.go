@@ -89,7 +89,7 @@ func TestEncryptedDiskTellsNothing(t *testing.T) {
 		disk := crashfs.New(crashfs.Config{})
 		s := openWith(t, keys, disk)
 		planted := map[string]string{"notes": `{"next":4711}`}
-		for name, plain := range map[string][]byte{"small": storetest.Random(1, 500), "large": storetest.Random(2, 200_000), "quarantined": storetest.Random(3, 500), "deleted": storetest.Random(4, 500)} {
+		for name, plain := range map[string][]byte{"small": storetest.Random(1, 500), "large": storetest.Random(2, 400_000), "quarantined": storetest.Random(3, 500), "deleted": storetest.Random(4, 500)} {
 			h := protocol.HashOf(plain)
 			_, err := putBlock(s, plain, 1)
 			noError(t, err)

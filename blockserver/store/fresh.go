@@ -12,6 +12,8 @@ const (
 	// maxFresh is how many bytes of a disk's newest warm copies (those that readers prefer) stay in the page cache
 	// although nobody has read them.
 	maxFresh = 256 << 20
+	// maxUntracked is the size of the largest file whose eviction is left to the kernel.
+	maxUntracked = 80 << 10
 	// readReward is how many bytes may go through the page cache for each byte of a fresh copy that is read.
 	readReward = 4
 	// freshPause is the time without large warm copies after which the next ones count as another workload.
@@ -88,7 +90,7 @@ func (f *fresh) noteRead(h protocol.Hash) {
 // keepFresh records a newly written file of this size, and drops older unread ones from the page cache. Their headers
 // stay cached, because version updates and block listings read them.
 func (d *disk) keepFresh(h protocol.Hash, size int64) {
-	if size <= maxJournaled {
+	if size <= maxUntracked {
 		return
 	}
 	for _, old := range d.fresh.add(h, size) {

@@ -2,6 +2,7 @@ package store
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -40,9 +41,9 @@ const (
 	journalStep = 1 << 20
 	// maxJournaled is the size of the largest block file that is written to the journal. For
 	// a larger one, writing the bytes twice costs more than a sync of its own.
-	maxJournaled = 80 << 10
-	// maxBatch bounds the entries of a batch, in bytes.
-	maxBatch = 1 << 20
+	maxJournaled = 320 << 10
+	// maxBatch bounds the entries of a batch, in bytes. A busy disk holds a copy of that many in memory.
+	maxBatch = 2 << 20
 	// maxChanges bounds the entries in each of the two journal files. Crash recovery replays them, and each may take a
 	// hard disk several milliseconds.
 	maxChanges = 1 << 15
@@ -59,7 +60,6 @@ type journal struct {
 	at     int
 	// next is the number of the next batch.
 	next uint64
-	buf  []byte
 	// cleared is closed when the inactive journal file has been checkpointed and can be reused.
 	cleared chan struct{}
 }
@@ -294,14 +294,17 @@ func (j *journal) appendBatch(jobs []*job, count uint64) error {
 			}
 		}
 	}
-	j.buf = t.encode(j.buf[:0])
-	if _, err := h.file.WriteAt(j.buf, h.used); err != nil {
+	size := int(batchSize(t.entriesSize()))
+	buf := buffers.Get(size)
+	defer buffers.Put(buf)
+	buf.Data = t.encode(slices.Grow(buf.Data, size))
+	if _, err := h.file.WriteAt(buf.Data, h.used); err != nil {
 		return j.disk.markFailed("write "+name, err)
 	}
 	if err := h.file.Datasync(); err != nil {
 		return j.disk.markFailed("sync "+name, err)
 	}
-	h.used += int64(len(j.buf))
+	h.used += int64(size)
 	j.next++
 	for _, job := range jobs {
 		if job.change.event != nothing {

@@ -80,7 +80,7 @@ func TestCutOnAFullFileSystem(t *testing.T) {
 			mount()
 			copyMounts(t)
 			s := openReal(t, dir)
-			if err := leaveRoom(s, dir, 12<<20); err != nil {
+			if err := leaveRoom(s, dir, 24<<20); err != nil {
 				t.Fatal(err)
 			}
 			hands := fillDisk(t, s)
@@ -127,13 +127,14 @@ func fillDisk(t *testing.T, s *store.Store) (hands []*hand) {
 	var all sync.WaitGroup
 	var full sync.Once
 	refused := false
+	sizes := []int{5000, 50_000, 50_000, 130_000, 320_000, 340_000} // The last one is too large for the journal.
 	for w := range uint64(16) {
 		h := newHand(s)
 		hands = append(hands, h)
 		all.Go(func() {
 			var last protocol.Hash
 			for i := range uint64(80) {
-				c, err := putBlock(s, storetest.Random(w*1000+i, 50_000), 1)
+				c, err := putBlock(s, storetest.Random(w*1000+i, sizes[(w+i)%uint64(len(sizes))]), 1)
 				if protocol.KindOf(err) == protocol.Full {
 					full.Do(func() { refused = true })
 					err = nil

@@ -26,7 +26,7 @@ func TestBodyIsFreeDuringTheSync(t *testing.T) {
 }
 
 func testBodyIsFree(t *testing.T, disks int, zstd bool) {
-	plain := storetest.Random(1, 200_000)
+	plain := storetest.Random(1, 400_000)
 	r := store.PutRequest{Hash: protocol.HashOf(plain), Version: version(1), Body: plain, PlainSize: -1, Zstd: zstd}
 	if zstd {
 		r.Body = storetest.Zstd(t, plain)
@@ -70,7 +70,7 @@ func testBodyIsFree(t *testing.T, disks int, zstd bool) {
 // TestCompressedBytesAreFreeDuringTheSync: if the store has compressed a block, that buffer is given
 // back before the sync too, because the blockserver counts it no longer.
 func TestCompressedBytesAreFreeDuringTheSync(t *testing.T) {
-	const size = 200_000
+	const size = 400_000
 	files := crashfs.New(crashfs.Config{})
 	s, err := openRegistered(store.Config{Dirs: []store.Dir{{Path: "0", FS: files}}})
 	if err != nil {
