@@ -108,6 +108,8 @@ const (
 	// MaxCopyFailures bounds the objects that a prefix job names because it could not copy
 	// them. It counts all of them.
 	MaxCopyFailures = 10
+	// MaxUndoSenders bounds the keys, users and roles that one undo names.
+	MaxUndoSenders = 32
 	// MaxAuditRows bounds the rows that the audit log can be set to keep;
 	// DefaultAuditRows is the default.
 	MaxAuditRows     = 1_000_000

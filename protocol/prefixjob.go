@@ -9,6 +9,8 @@ const (
 	JobMove   = "move"
 	// JobRestore restores objects to their state at an earlier point in time.
 	JobRestore = "restore"
+	// JobUndo is a restore that takes back only the changes of some senders.
+	JobUndo = "undo"
 	// JobFork fills a new bucket with the objects of another.
 	JobFork = "fork"
 )
@@ -19,7 +21,7 @@ const JobLifecycle = "lifecycle"
 
 // IsPrefixJob reports whether jobs of this kind work on the objects of a prefix.
 func IsPrefixJob(kind string) bool {
-	return kind == JobDelete || kind == JobCopy || kind == JobMove || kind == JobRestore || kind == JobFork
+	return kind == JobDelete || kind == JobCopy || kind == JobMove || kind == JobRestore || kind == JobUndo || kind == JobFork
 }
 
 // CopyJobKind returns JobMove or JobCopy.

@@ -369,7 +369,9 @@ type AuditRow struct {
 	ForAnonymous bool   `protobuf:"varint,1124,opt,name=for_anonymous,json=forAnonymous,proto3" json:"for_anonymous,omitempty"`
 	ForLocalKey  string `protobuf:"bytes,1125,opt,name=for_local_key,json=forLocalKey,proto3" json:"for_local_key,omitempty"`
 	// Only in the summary of a burst (AuditRequest.summaries).
-	Omitted       *AuditOmitted `protobuf:"bytes,1123,opt,name=omitted,proto3" json:"omitted,omitempty"`
+	Omitted *AuditOmitted `protobuf:"bytes,1123,opt,name=omitted,proto3" json:"omitted,omitempty"`
+	// If a restore is an undo: whose changes it takes back.
+	Undone        []*SenderName `protobuf:"bytes,1400,rep,name=undone,proto3" json:"undone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -666,6 +668,13 @@ func (x *AuditRow) GetForLocalKey() string {
 func (x *AuditRow) GetOmitted() *AuditOmitted {
 	if x != nil {
 		return x.Omitted
+	}
+	return nil
+}
+
+func (x *AuditRow) GetUndone() []*SenderName {
+	if x != nil {
+		return x.Undone
 	}
 	return nil
 }
@@ -1156,7 +1165,8 @@ var File_wire_audit_proto protoreflect.FileDescriptor
 const file_wire_audit_proto_rawDesc = "" +
 	"\n" +
 	"\x10wire_audit.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x13wire_identity.proto\x1a\x11wire_layout.proto\"\xdf\t\n" +
+	"wire.proto\x1a\x13wire_identity.proto\x1a\x11wire_layout.proto\x1a\x0fwire_undo.proto\"\x8f\n" +
+	"\n" +
 	"\bAuditRow\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\rR\bsequence\x12(\n" +
@@ -1199,7 +1209,9 @@ const file_wire_audit_proto_rawDesc = "" +
 	"clientFrom\x12$\n" +
 	"\rfor_anonymous\x18\xe4\b \x01(\bR\fforAnonymous\x12#\n" +
 	"\rfor_local_key\x18\xe5\b \x01(\tR\vforLocalKey\x122\n" +
-	"\aomitted\x18\xe3\b \x01(\v2\x17.ashlar.v1.AuditOmittedR\aomitted\"`\n" +
+	"\aomitted\x18\xe3\b \x01(\v2\x17.ashlar.v1.AuditOmittedR\aomitted\x12.\n" +
+	"\x06undone\x18\xf8\n" +
+	" \x03(\v2\x15.ashlar.v1.SenderNameR\x06undone\"`\n" +
 	"\fAuditOmitted\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\"\n" +
 	"\runtil_unix_ms\x18\x02 \x01(\x03R\vuntilUnixMs\x12\x16\n" +
@@ -1335,7 +1347,8 @@ var file_wire_audit_proto_goTypes = []any{
 	(*NodeChange)(nil),   // 8: ashlar.v1.NodeChange
 	(*Actor)(nil),        // 9: ashlar.v1.Actor
 	(*IdentityRef)(nil),  // 10: ashlar.v1.IdentityRef
-	(Level)(0),           // 11: ashlar.v1.Level
+	(*SenderName)(nil),   // 11: ashlar.v1.SenderName
+	(Level)(0),           // 12: ashlar.v1.Level
 }
 var file_wire_audit_proto_depIdxs = []int32{
 	7,  // 0: ashlar.v1.AuditRow.version:type_name -> ashlar.v1.Version
@@ -1348,21 +1361,22 @@ var file_wire_audit_proto_depIdxs = []int32{
 	9,  // 7: ashlar.v1.AuditRow.actor:type_name -> ashlar.v1.Actor
 	10, // 8: ashlar.v1.AuditRow.identity:type_name -> ashlar.v1.IdentityRef
 	2,  // 9: ashlar.v1.AuditRow.omitted:type_name -> ashlar.v1.AuditOmitted
-	7,  // 10: ashlar.v1.AuditObject.version:type_name -> ashlar.v1.Version
-	7,  // 11: ashlar.v1.AuditObject.ended:type_name -> ashlar.v1.Version
-	7,  // 12: ashlar.v1.AuditRequest.after:type_name -> ashlar.v1.Version
-	0,  // 13: ashlar.v1.AuditRequest.kinds:type_name -> ashlar.v1.AuditKind
-	11, // 14: ashlar.v1.AuditRequest.level:type_name -> ashlar.v1.Level
-	1,  // 15: ashlar.v1.AuditAnswer.rows:type_name -> ashlar.v1.AuditRow
-	7,  // 16: ashlar.v1.AuditAnswer.next:type_name -> ashlar.v1.Version
-	7,  // 17: ashlar.v1.AuditAnswer.oldest:type_name -> ashlar.v1.Version
-	7,  // 18: ashlar.v1.AuditAnswer.version:type_name -> ashlar.v1.Version
-	7,  // 19: ashlar.v1.AuditAnswer.oldest_summary:type_name -> ashlar.v1.Version
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	11, // 10: ashlar.v1.AuditRow.undone:type_name -> ashlar.v1.SenderName
+	7,  // 11: ashlar.v1.AuditObject.version:type_name -> ashlar.v1.Version
+	7,  // 12: ashlar.v1.AuditObject.ended:type_name -> ashlar.v1.Version
+	7,  // 13: ashlar.v1.AuditRequest.after:type_name -> ashlar.v1.Version
+	0,  // 14: ashlar.v1.AuditRequest.kinds:type_name -> ashlar.v1.AuditKind
+	12, // 15: ashlar.v1.AuditRequest.level:type_name -> ashlar.v1.Level
+	1,  // 16: ashlar.v1.AuditAnswer.rows:type_name -> ashlar.v1.AuditRow
+	7,  // 17: ashlar.v1.AuditAnswer.next:type_name -> ashlar.v1.Version
+	7,  // 18: ashlar.v1.AuditAnswer.oldest:type_name -> ashlar.v1.Version
+	7,  // 19: ashlar.v1.AuditAnswer.version:type_name -> ashlar.v1.Version
+	7,  // 20: ashlar.v1.AuditAnswer.oldest_summary:type_name -> ashlar.v1.Version
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_wire_audit_proto_init() }
@@ -1373,6 +1387,7 @@ func file_wire_audit_proto_init() {
 	file_wire_proto_init()
 	file_wire_identity_proto_init()
 	file_wire_layout_proto_init()
+	file_wire_undo_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

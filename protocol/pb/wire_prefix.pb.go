@@ -30,6 +30,8 @@ const (
 	RestoreStep_RESTORE   RestoreStep_Action = 1
 	// Unless the restore keeps new objects.
 	RestoreStep_DELETE RestoreStep_Action = 2
+	// Only in an undo.
+	RestoreStep_STAYS RestoreStep_Action = 3
 )
 
 // Enum value maps for RestoreStep_Action.
@@ -38,11 +40,13 @@ var (
 		0: "UNCHANGED",
 		1: "RESTORE",
 		2: "DELETE",
+		3: "STAYS",
 	}
 	RestoreStep_Action_value = map[string]int32{
 		"UNCHANGED": 0,
 		"RESTORE":   1,
 		"DELETE":    2,
+		"STAYS":     3,
 	}
 )
 
@@ -71,6 +75,70 @@ func (x RestoreStep_Action) Number() protoreflect.EnumNumber {
 // Deprecated: Use RestoreStep_Action.Descriptor instead.
 func (RestoreStep_Action) EnumDescriptor() ([]byte, []int) {
 	return file_wire_prefix_proto_rawDescGZIP(), []int{17, 0}
+}
+
+// Reason says what an undo does not take back.
+type RestoreStep_Reason int32
+
+const (
+	RestoreStep_NONE RestoreStep_Reason = 0
+	// Somebody else has changed the name after the senders.
+	RestoreStep_CHANGED_BY_OTHER RestoreStep_Reason = 1
+	// Somebody else has changed the tags or the ACL of the senders' version. That may be an older one, which is restored.
+	RestoreStep_TAGGED_BY_OTHER RestoreStep_Reason = 2
+	// The version to bring back was deleted by its id, or has expired.
+	RestoreStep_VERSION_GONE RestoreStep_Reason = 3
+	// The senders have changed the tags or the ACL, whose old values are not kept. It can come with any action.
+	RestoreStep_ATTRIBUTES RestoreStep_Reason = 4
+	// The senders have changed the name again while the job ran. No preview has it.
+	RestoreStep_CHANGED_AGAIN RestoreStep_Reason = 5
+)
+
+// Enum value maps for RestoreStep_Reason.
+var (
+	RestoreStep_Reason_name = map[int32]string{
+		0: "NONE",
+		1: "CHANGED_BY_OTHER",
+		2: "TAGGED_BY_OTHER",
+		3: "VERSION_GONE",
+		4: "ATTRIBUTES",
+		5: "CHANGED_AGAIN",
+	}
+	RestoreStep_Reason_value = map[string]int32{
+		"NONE":             0,
+		"CHANGED_BY_OTHER": 1,
+		"TAGGED_BY_OTHER":  2,
+		"VERSION_GONE":     3,
+		"ATTRIBUTES":       4,
+		"CHANGED_AGAIN":    5,
+	}
+)
+
+func (x RestoreStep_Reason) Enum() *RestoreStep_Reason {
+	p := new(RestoreStep_Reason)
+	*p = x
+	return p
+}
+
+func (x RestoreStep_Reason) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (RestoreStep_Reason) Descriptor() protoreflect.EnumDescriptor {
+	return file_wire_prefix_proto_enumTypes[1].Descriptor()
+}
+
+func (RestoreStep_Reason) Type() protoreflect.EnumType {
+	return &file_wire_prefix_proto_enumTypes[1]
+}
+
+func (x RestoreStep_Reason) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use RestoreStep_Reason.Descriptor instead.
+func (RestoreStep_Reason) EnumDescriptor() ([]byte, []int) {
+	return file_wire_prefix_proto_rawDescGZIP(), []int{17, 1}
 }
 
 // DeletePrefixRequest starts to delete every existing object of a bucket whose name
@@ -339,7 +407,9 @@ type PrefixCopy struct {
 	// Set if the job restores a moment before its bucket was deleted.
 	BucketReturn *BucketReturn `protobuf:"bytes,220,opt,name=bucket_return,json=bucketReturn,proto3" json:"bucket_return,omitempty"`
 	// Set if the job fills a fork.
-	Fork          *ForkJob `protobuf:"bytes,470,opt,name=fork,proto3" json:"fork,omitempty"`
+	Fork *ForkJob `protobuf:"bytes,470,opt,name=fork,proto3" json:"fork,omitempty"`
+	// Set if the restore is an undo.
+	Undo          *UndoJob `protobuf:"bytes,1400,opt,name=undo,proto3" json:"undo,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -482,6 +552,13 @@ func (x *PrefixCopy) GetBucketReturn() *BucketReturn {
 func (x *PrefixCopy) GetFork() *ForkJob {
 	if x != nil {
 		return x.Fork
+	}
+	return nil
+}
+
+func (x *PrefixCopy) GetUndo() *UndoJob {
+	if x != nil {
+		return x.Undo
 	}
 	return nil
 }
@@ -1122,7 +1199,10 @@ type RestorePreviewRequest struct {
 	// As in LookupRequest.
 	At *Version `protobuf:"bytes,3,opt,name=at,proto3" json:"at,omitempty"`
 	// The `next` of the previous page.
-	After         *RestoreCursor `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`
+	After *RestoreCursor `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`
+	// As in Restore.
+	Who           []string `protobuf:"bytes,1400,rep,name=who,proto3" json:"who,omitempty"`
+	AnyOwner      bool     `protobuf:"varint,1401,opt,name=any_owner,json=anyOwner,proto3" json:"any_owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1185,14 +1265,30 @@ func (x *RestorePreviewRequest) GetAfter() *RestoreCursor {
 	return nil
 }
 
+func (x *RestorePreviewRequest) GetWho() []string {
+	if x != nil {
+		return x.Who
+	}
+	return nil
+}
+
+func (x *RestorePreviewRequest) GetAnyOwner() bool {
+	if x != nil {
+		return x.AnyOwner
+	}
+	return false
+}
+
 // RestoreCursor says where a preview continues.
 type RestoreCursor struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The last name that is done.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// A page can end in the comparison of a large object. These are its version, and how many of its bytes are equal.
-	Comparing     *Version `protobuf:"bytes,2,opt,name=comparing,proto3" json:"comparing,omitempty"`
-	EqualBytes    uint64   `protobuf:"varint,3,opt,name=equal_bytes,json=equalBytes,proto3" json:"equal_bytes,omitempty"`
+	Comparing  *Version `protobuf:"bytes,2,opt,name=comparing,proto3" json:"comparing,omitempty"`
+	EqualBytes uint64   `protobuf:"varint,3,opt,name=equal_bytes,json=equalBytes,proto3" json:"equal_bytes,omitempty"`
+	// A page of an undo can also end in the history of a name.
+	Walk          []byte `protobuf:"bytes,1400,opt,name=walk,proto3" json:"walk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1248,13 +1344,22 @@ func (x *RestoreCursor) GetEqualBytes() uint64 {
 	return 0
 }
 
+func (x *RestoreCursor) GetWalk() []byte {
+	if x != nil {
+		return x.Walk
+	}
+	return nil
+}
+
 type RestorePreviewAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// By name. There may be none although more follow.
 	Steps   []*RestoreStep `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`
 	LeftOut *LeftOut       `protobuf:"bytes,2,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
 	// Set if more follows.
-	Next          *RestoreCursor `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
+	Next *RestoreCursor `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
+	// Only of an undo. It counts the names of this page.
+	Undo          *UndoJob `protobuf:"bytes,1400,opt,name=undo,proto3" json:"undo,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1310,14 +1415,22 @@ func (x *RestorePreviewAnswer) GetNext() *RestoreCursor {
 	return nil
 }
 
+func (x *RestorePreviewAnswer) GetUndo() *UndoJob {
+	if x != nil {
+		return x.Undo
+	}
+	return nil
+}
+
 // RestoreStep is what a restore does with one name.
 type RestoreStep struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Action RestoreStep_Action     `protobuf:"varint,1,opt,name=action,proto3,enum=ashlar.v1.RestoreStep_Action" json:"action,omitempty"`
 	Name   string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// Those of the object at the restore point, or else of the current one.
-	Size           uint64 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
-	ModifiedUnixMs int64  `protobuf:"varint,4,opt,name=modified_unix_ms,json=modifiedUnixMs,proto3" json:"modified_unix_ms,omitempty"`
+	Size           uint64             `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	ModifiedUnixMs int64              `protobuf:"varint,4,opt,name=modified_unix_ms,json=modifiedUnixMs,proto3" json:"modified_unix_ms,omitempty"`
+	Reason         RestoreStep_Reason `protobuf:"varint,1400,opt,name=reason,proto3,enum=ashlar.v1.RestoreStep_Reason" json:"reason,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1378,6 +1491,13 @@ func (x *RestoreStep) GetModifiedUnixMs() int64 {
 		return x.ModifiedUnixMs
 	}
 	return 0
+}
+
+func (x *RestoreStep) GetReason() RestoreStep_Reason {
+	if x != nil {
+		return x.Reason
+	}
+	return RestoreStep_NONE
 }
 
 // PrefixCheckRequest asks whether a job would end whole, for one page of its objects. It changes nothing. If the job
@@ -1661,7 +1781,7 @@ var File_wire_prefix_proto protoreflect.FileDescriptor
 const file_wire_prefix_proto_rawDesc = "" +
 	"\n" +
 	"\x11wire_prefix.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x11wire_bucket.proto\x1a\x10wire_quota.proto\x1a\x13wire_snapshot.proto\"j\n" +
+	"wire.proto\x1a\x11wire_bucket.proto\x1a\x10wire_quota.proto\x1a\x13wire_snapshot.proto\x1a\x0fwire_undo.proto\"j\n" +
 	"\x13DeletePrefixRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x16\n" +
@@ -1676,7 +1796,7 @@ const file_wire_prefix_proto_rawDesc = "" +
 	"\tto_prefix\x18\x05 \x01(\tR\btoPrefix\x12\x14\n" +
 	"\x05moves\x18\x06 \x01(\bR\x05moves\"8\n" +
 	"\x10CopyPrefixAnswer\x12$\n" +
-	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\"\xaf\x04\n" +
+	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\"\xd8\x04\n" +
 	"\n" +
 	"PrefixCopy\x12\x1b\n" +
 	"\tto_bucket\x18\x01 \x01(\tR\btoBucket\x12\x1b\n" +
@@ -1695,7 +1815,9 @@ const file_wire_prefix_proto_rawDesc = "" +
 	"\x06lapsed\x18Y \x01(\bR\x06lapsed\x12.\n" +
 	"\bleft_out\x18\xd2\x01 \x01(\v2\x12.ashlar.v1.LeftOutR\aleftOut\x12=\n" +
 	"\rbucket_return\x18\xdc\x01 \x01(\v2\x17.ashlar.v1.BucketReturnR\fbucketReturn\x12'\n" +
-	"\x04fork\x18\xd6\x03 \x01(\v2\x12.ashlar.v1.ForkJobR\x04fork\"8\n" +
+	"\x04fork\x18\xd6\x03 \x01(\v2\x12.ashlar.v1.ForkJobR\x04fork\x12'\n" +
+	"\x04undo\x18\xf8\n" +
+	" \x01(\v2\x12.ashlar.v1.UndoJobR\x04undo\"8\n" +
 	"\aForkJob\x12\x17\n" +
 	"\aof_past\x18\x01 \x01(\bR\x06ofPast\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x04R\x05total\"\x82\x01\n" +
@@ -1743,31 +1865,50 @@ const file_wire_prefix_proto_rawDesc = "" +
 	"\x13PrefixCancelRequest\x12$\n" +
 	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\"B\n" +
 	"\x12PrefixCancelAnswer\x12,\n" +
-	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\x9b\x01\n" +
+	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xcc\x01\n" +
 	"\x15RestorePreviewRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\"\n" +
 	"\x02at\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\x02at\x12.\n" +
-	"\x05after\x18\x04 \x01(\v2\x18.ashlar.v1.RestoreCursorR\x05after\"v\n" +
+	"\x05after\x18\x04 \x01(\v2\x18.ashlar.v1.RestoreCursorR\x05after\x12\x11\n" +
+	"\x03who\x18\xf8\n" +
+	" \x03(\tR\x03who\x12\x1c\n" +
+	"\tany_owner\x18\xf9\n" +
+	" \x01(\bR\banyOwner\"\x8b\x01\n" +
 	"\rRestoreCursor\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
 	"\tcomparing\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\tcomparing\x12\x1f\n" +
 	"\vequal_bytes\x18\x03 \x01(\x04R\n" +
-	"equalBytes\"\xa1\x01\n" +
+	"equalBytes\x12\x13\n" +
+	"\x04walk\x18\xf8\n" +
+	" \x01(\fR\x04walk\"\xca\x01\n" +
 	"\x14RestorePreviewAnswer\x12,\n" +
 	"\x05steps\x18\x01 \x03(\v2\x16.ashlar.v1.RestoreStepR\x05steps\x12-\n" +
 	"\bleft_out\x18\x02 \x01(\v2\x12.ashlar.v1.LeftOutR\aleftOut\x12,\n" +
-	"\x04next\x18\x03 \x01(\v2\x18.ashlar.v1.RestoreCursorR\x04next\"\xc8\x01\n" +
+	"\x04next\x18\x03 \x01(\v2\x18.ashlar.v1.RestoreCursorR\x04next\x12'\n" +
+	"\x04undo\x18\xf8\n" +
+	" \x01(\v2\x12.ashlar.v1.UndoJobR\x04undo\"\xff\x02\n" +
 	"\vRestoreStep\x125\n" +
 	"\x06action\x18\x01 \x01(\x0e2\x1d.ashlar.v1.RestoreStep.ActionR\x06action\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x04R\x04size\x12(\n" +
-	"\x10modified_unix_ms\x18\x04 \x01(\x03R\x0emodifiedUnixMs\"0\n" +
+	"\x10modified_unix_ms\x18\x04 \x01(\x03R\x0emodifiedUnixMs\x126\n" +
+	"\x06reason\x18\xf8\n" +
+	" \x01(\x0e2\x1d.ashlar.v1.RestoreStep.ReasonR\x06reason\";\n" +
 	"\x06Action\x12\r\n" +
 	"\tUNCHANGED\x10\x00\x12\v\n" +
 	"\aRESTORE\x10\x01\x12\n" +
 	"\n" +
-	"\x06DELETE\x10\x02\"\xcc\x02\n" +
+	"\x06DELETE\x10\x02\x12\t\n" +
+	"\x05STAYS\x10\x03\"r\n" +
+	"\x06Reason\x12\b\n" +
+	"\x04NONE\x10\x00\x12\x14\n" +
+	"\x10CHANGED_BY_OTHER\x10\x01\x12\x13\n" +
+	"\x0fTAGGED_BY_OTHER\x10\x02\x12\x10\n" +
+	"\fVERSION_GONE\x10\x03\x12\x0e\n" +
+	"\n" +
+	"ATTRIBUTES\x10\x04\x12\x11\n" +
+	"\rCHANGED_AGAIN\x10\x05\"\xcc\x02\n" +
 	"\x12PrefixCheckRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x1b\n" +
@@ -1800,78 +1941,83 @@ func file_wire_prefix_proto_rawDescGZIP() []byte {
 	return file_wire_prefix_proto_rawDescData
 }
 
-var file_wire_prefix_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_wire_prefix_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_wire_prefix_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_wire_prefix_proto_goTypes = []any{
 	(RestoreStep_Action)(0),       // 0: ashlar.v1.RestoreStep.Action
-	(*DeletePrefixRequest)(nil),   // 1: ashlar.v1.DeletePrefixRequest
-	(*DeletePrefixAnswer)(nil),    // 2: ashlar.v1.DeletePrefixAnswer
-	(*CopyPrefixRequest)(nil),     // 3: ashlar.v1.CopyPrefixRequest
-	(*CopyPrefixAnswer)(nil),      // 4: ashlar.v1.CopyPrefixAnswer
-	(*PrefixCopy)(nil),            // 5: ashlar.v1.PrefixCopy
-	(*ForkJob)(nil),               // 6: ashlar.v1.ForkJob
-	(*LeftOut)(nil),               // 7: ashlar.v1.LeftOut
-	(*BucketReturn)(nil),          // 8: ashlar.v1.BucketReturn
-	(*CopyFailure)(nil),           // 9: ashlar.v1.CopyFailure
-	(*PrefixListRequest)(nil),     // 10: ashlar.v1.PrefixListRequest
-	(*PrefixJobInfo)(nil),         // 11: ashlar.v1.PrefixJobInfo
-	(*PrefixListAnswer)(nil),      // 12: ashlar.v1.PrefixListAnswer
-	(*PrefixCancelRequest)(nil),   // 13: ashlar.v1.PrefixCancelRequest
-	(*PrefixCancelAnswer)(nil),    // 14: ashlar.v1.PrefixCancelAnswer
-	(*RestorePreviewRequest)(nil), // 15: ashlar.v1.RestorePreviewRequest
-	(*RestoreCursor)(nil),         // 16: ashlar.v1.RestoreCursor
-	(*RestorePreviewAnswer)(nil),  // 17: ashlar.v1.RestorePreviewAnswer
-	(*RestoreStep)(nil),           // 18: ashlar.v1.RestoreStep
-	(*PrefixCheckRequest)(nil),    // 19: ashlar.v1.PrefixCheckRequest
-	(*PrefixCheckAnswer)(nil),     // 20: ashlar.v1.PrefixCheckAnswer
-	(*PrefixCheckCursor)(nil),     // 21: ashlar.v1.PrefixCheckCursor
-	(*UsageGrowth)(nil),           // 22: ashlar.v1.UsageGrowth
-	(*Call)(nil),                  // 23: ashlar.v1.Call
-	(*Version)(nil),               // 24: ashlar.v1.Version
-	(*Restore)(nil),               // 25: ashlar.v1.Restore
-	(*BucketForkRequest)(nil),     // 26: ashlar.v1.BucketForkRequest
-	(*Amount)(nil),                // 27: ashlar.v1.Amount
+	(RestoreStep_Reason)(0),       // 1: ashlar.v1.RestoreStep.Reason
+	(*DeletePrefixRequest)(nil),   // 2: ashlar.v1.DeletePrefixRequest
+	(*DeletePrefixAnswer)(nil),    // 3: ashlar.v1.DeletePrefixAnswer
+	(*CopyPrefixRequest)(nil),     // 4: ashlar.v1.CopyPrefixRequest
+	(*CopyPrefixAnswer)(nil),      // 5: ashlar.v1.CopyPrefixAnswer
+	(*PrefixCopy)(nil),            // 6: ashlar.v1.PrefixCopy
+	(*ForkJob)(nil),               // 7: ashlar.v1.ForkJob
+	(*LeftOut)(nil),               // 8: ashlar.v1.LeftOut
+	(*BucketReturn)(nil),          // 9: ashlar.v1.BucketReturn
+	(*CopyFailure)(nil),           // 10: ashlar.v1.CopyFailure
+	(*PrefixListRequest)(nil),     // 11: ashlar.v1.PrefixListRequest
+	(*PrefixJobInfo)(nil),         // 12: ashlar.v1.PrefixJobInfo
+	(*PrefixListAnswer)(nil),      // 13: ashlar.v1.PrefixListAnswer
+	(*PrefixCancelRequest)(nil),   // 14: ashlar.v1.PrefixCancelRequest
+	(*PrefixCancelAnswer)(nil),    // 15: ashlar.v1.PrefixCancelAnswer
+	(*RestorePreviewRequest)(nil), // 16: ashlar.v1.RestorePreviewRequest
+	(*RestoreCursor)(nil),         // 17: ashlar.v1.RestoreCursor
+	(*RestorePreviewAnswer)(nil),  // 18: ashlar.v1.RestorePreviewAnswer
+	(*RestoreStep)(nil),           // 19: ashlar.v1.RestoreStep
+	(*PrefixCheckRequest)(nil),    // 20: ashlar.v1.PrefixCheckRequest
+	(*PrefixCheckAnswer)(nil),     // 21: ashlar.v1.PrefixCheckAnswer
+	(*PrefixCheckCursor)(nil),     // 22: ashlar.v1.PrefixCheckCursor
+	(*UsageGrowth)(nil),           // 23: ashlar.v1.UsageGrowth
+	(*Call)(nil),                  // 24: ashlar.v1.Call
+	(*Version)(nil),               // 25: ashlar.v1.Version
+	(*Restore)(nil),               // 26: ashlar.v1.Restore
+	(*UndoJob)(nil),               // 27: ashlar.v1.UndoJob
+	(*BucketForkRequest)(nil),     // 28: ashlar.v1.BucketForkRequest
+	(*Amount)(nil),                // 29: ashlar.v1.Amount
 }
 var file_wire_prefix_proto_depIdxs = []int32{
-	23, // 0: ashlar.v1.DeletePrefixRequest.call:type_name -> ashlar.v1.Call
-	24, // 1: ashlar.v1.DeletePrefixAnswer.job:type_name -> ashlar.v1.Version
-	23, // 2: ashlar.v1.CopyPrefixRequest.call:type_name -> ashlar.v1.Call
-	24, // 3: ashlar.v1.CopyPrefixAnswer.job:type_name -> ashlar.v1.Version
-	9,  // 4: ashlar.v1.PrefixCopy.failures:type_name -> ashlar.v1.CopyFailure
-	24, // 5: ashlar.v1.PrefixCopy.at:type_name -> ashlar.v1.Version
-	25, // 6: ashlar.v1.PrefixCopy.restore:type_name -> ashlar.v1.Restore
-	7,  // 7: ashlar.v1.PrefixCopy.left_out:type_name -> ashlar.v1.LeftOut
-	8,  // 8: ashlar.v1.PrefixCopy.bucket_return:type_name -> ashlar.v1.BucketReturn
-	6,  // 9: ashlar.v1.PrefixCopy.fork:type_name -> ashlar.v1.ForkJob
-	24, // 10: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
-	24, // 11: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
-	24, // 12: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
-	5,  // 13: ashlar.v1.PrefixJobInfo.copy:type_name -> ashlar.v1.PrefixCopy
-	11, // 14: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
-	24, // 15: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
-	24, // 16: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
-	24, // 17: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
-	24, // 18: ashlar.v1.RestorePreviewRequest.at:type_name -> ashlar.v1.Version
-	16, // 19: ashlar.v1.RestorePreviewRequest.after:type_name -> ashlar.v1.RestoreCursor
-	24, // 20: ashlar.v1.RestoreCursor.comparing:type_name -> ashlar.v1.Version
-	18, // 21: ashlar.v1.RestorePreviewAnswer.steps:type_name -> ashlar.v1.RestoreStep
-	7,  // 22: ashlar.v1.RestorePreviewAnswer.left_out:type_name -> ashlar.v1.LeftOut
-	16, // 23: ashlar.v1.RestorePreviewAnswer.next:type_name -> ashlar.v1.RestoreCursor
-	0,  // 24: ashlar.v1.RestoreStep.action:type_name -> ashlar.v1.RestoreStep.Action
-	24, // 25: ashlar.v1.PrefixCheckRequest.at:type_name -> ashlar.v1.Version
-	25, // 26: ashlar.v1.PrefixCheckRequest.restore:type_name -> ashlar.v1.Restore
-	21, // 27: ashlar.v1.PrefixCheckRequest.after:type_name -> ashlar.v1.PrefixCheckCursor
-	26, // 28: ashlar.v1.PrefixCheckRequest.fork:type_name -> ashlar.v1.BucketForkRequest
-	21, // 29: ashlar.v1.PrefixCheckAnswer.next:type_name -> ashlar.v1.PrefixCheckCursor
-	22, // 30: ashlar.v1.PrefixCheckCursor.bucket:type_name -> ashlar.v1.UsageGrowth
-	22, // 31: ashlar.v1.PrefixCheckCursor.owner:type_name -> ashlar.v1.UsageGrowth
-	27, // 32: ashlar.v1.UsageGrowth.sum:type_name -> ashlar.v1.Amount
-	27, // 33: ashlar.v1.UsageGrowth.peak:type_name -> ashlar.v1.Amount
-	34, // [34:34] is the sub-list for method output_type
-	34, // [34:34] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	24, // 0: ashlar.v1.DeletePrefixRequest.call:type_name -> ashlar.v1.Call
+	25, // 1: ashlar.v1.DeletePrefixAnswer.job:type_name -> ashlar.v1.Version
+	24, // 2: ashlar.v1.CopyPrefixRequest.call:type_name -> ashlar.v1.Call
+	25, // 3: ashlar.v1.CopyPrefixAnswer.job:type_name -> ashlar.v1.Version
+	10, // 4: ashlar.v1.PrefixCopy.failures:type_name -> ashlar.v1.CopyFailure
+	25, // 5: ashlar.v1.PrefixCopy.at:type_name -> ashlar.v1.Version
+	26, // 6: ashlar.v1.PrefixCopy.restore:type_name -> ashlar.v1.Restore
+	8,  // 7: ashlar.v1.PrefixCopy.left_out:type_name -> ashlar.v1.LeftOut
+	9,  // 8: ashlar.v1.PrefixCopy.bucket_return:type_name -> ashlar.v1.BucketReturn
+	7,  // 9: ashlar.v1.PrefixCopy.fork:type_name -> ashlar.v1.ForkJob
+	27, // 10: ashlar.v1.PrefixCopy.undo:type_name -> ashlar.v1.UndoJob
+	25, // 11: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
+	25, // 12: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
+	25, // 13: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
+	6,  // 14: ashlar.v1.PrefixJobInfo.copy:type_name -> ashlar.v1.PrefixCopy
+	12, // 15: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
+	25, // 16: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
+	25, // 17: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
+	25, // 18: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
+	25, // 19: ashlar.v1.RestorePreviewRequest.at:type_name -> ashlar.v1.Version
+	17, // 20: ashlar.v1.RestorePreviewRequest.after:type_name -> ashlar.v1.RestoreCursor
+	25, // 21: ashlar.v1.RestoreCursor.comparing:type_name -> ashlar.v1.Version
+	19, // 22: ashlar.v1.RestorePreviewAnswer.steps:type_name -> ashlar.v1.RestoreStep
+	8,  // 23: ashlar.v1.RestorePreviewAnswer.left_out:type_name -> ashlar.v1.LeftOut
+	17, // 24: ashlar.v1.RestorePreviewAnswer.next:type_name -> ashlar.v1.RestoreCursor
+	27, // 25: ashlar.v1.RestorePreviewAnswer.undo:type_name -> ashlar.v1.UndoJob
+	0,  // 26: ashlar.v1.RestoreStep.action:type_name -> ashlar.v1.RestoreStep.Action
+	1,  // 27: ashlar.v1.RestoreStep.reason:type_name -> ashlar.v1.RestoreStep.Reason
+	25, // 28: ashlar.v1.PrefixCheckRequest.at:type_name -> ashlar.v1.Version
+	26, // 29: ashlar.v1.PrefixCheckRequest.restore:type_name -> ashlar.v1.Restore
+	22, // 30: ashlar.v1.PrefixCheckRequest.after:type_name -> ashlar.v1.PrefixCheckCursor
+	28, // 31: ashlar.v1.PrefixCheckRequest.fork:type_name -> ashlar.v1.BucketForkRequest
+	22, // 32: ashlar.v1.PrefixCheckAnswer.next:type_name -> ashlar.v1.PrefixCheckCursor
+	23, // 33: ashlar.v1.PrefixCheckCursor.bucket:type_name -> ashlar.v1.UsageGrowth
+	23, // 34: ashlar.v1.PrefixCheckCursor.owner:type_name -> ashlar.v1.UsageGrowth
+	29, // 35: ashlar.v1.UsageGrowth.sum:type_name -> ashlar.v1.Amount
+	29, // 36: ashlar.v1.UsageGrowth.peak:type_name -> ashlar.v1.Amount
+	37, // [37:37] is the sub-list for method output_type
+	37, // [37:37] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_wire_prefix_proto_init() }
@@ -1883,12 +2029,13 @@ func file_wire_prefix_proto_init() {
 	file_wire_bucket_proto_init()
 	file_wire_quota_proto_init()
 	file_wire_snapshot_proto_init()
+	file_wire_undo_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_prefix_proto_rawDesc), len(file_wire_prefix_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,

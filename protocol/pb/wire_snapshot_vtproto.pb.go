@@ -337,6 +337,29 @@ func (m *Restore) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.AnyOwner {
+		i--
+		if m.AnyOwner {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x57
+		i--
+		dAtA[i] = 0xc8
+	}
+	if len(m.Who) > 0 {
+		for iNdEx := len(m.Who) - 1; iNdEx >= 0; iNdEx-- {
+			i -= len(m.Who[iNdEx])
+			copy(dAtA[i:], m.Who[iNdEx])
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Who[iNdEx])))
+			i--
+			dAtA[i] = 0x57
+			i--
+			dAtA[i] = 0xc2
+		}
+	}
 	if len(m.Undo) > 0 {
 		i -= len(m.Undo)
 		copy(dAtA[i:], m.Undo)
@@ -959,6 +982,15 @@ func (m *Restore) SizeVT() (n int) {
 	l = len(m.Undo)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if len(m.Who) > 0 {
+		for _, s := range m.Who {
+			l = len(s)
+			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
+	if m.AnyOwner {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2018,6 +2050,58 @@ func (m *Restore) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Undo = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 1400:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Who", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Who = append(m.Who, string(dAtA[iNdEx:postIndex]))
+			iNdEx = postIndex
+		case 1401:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AnyOwner", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.AnyOwner = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

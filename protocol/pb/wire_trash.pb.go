@@ -354,7 +354,9 @@ type TrashListRequest struct {
 	Level        Level    `protobuf:"varint,6,opt,name=level,proto3,enum=ashlar.v1.Level" json:"level,omitempty"`
 	MinVersion   *Version `protobuf:"bytes,7,opt,name=min_version,json=minVersion,proto3" json:"min_version,omitempty"`
 	// For operators: lists what former buckets of this name have left, instead of the bucket's own trash.
-	Former        bool `protobuf:"varint,220,opt,name=former,proto3" json:"former,omitempty"`
+	Former bool `protobuf:"varint,220,opt,name=former,proto3" json:"former,omitempty"`
+	// As in LookupRequest.
+	WithSenders   bool `protobuf:"varint,1400,opt,name=with_senders,json=withSenders,proto3" json:"with_senders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -441,6 +443,13 @@ func (x *TrashListRequest) GetMinVersion() *Version {
 func (x *TrashListRequest) GetFormer() bool {
 	if x != nil {
 		return x.Former
+	}
+	return false
+}
+
+func (x *TrashListRequest) GetWithSenders() bool {
+	if x != nil {
+		return x.WithSenders
 	}
 	return false
 }
@@ -716,7 +725,7 @@ const file_wire_trash_proto_rawDesc = "" +
 	"\x10replaced_version\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\x0freplacedVersion\x12\x1d\n" +
 	"\n" +
 	"version_id\x18\x1e \x01(\tR\tversionId\x12.\n" +
-	"\bleft_out\x18\xd2\x01 \x01(\v2\x12.ashlar.v1.LeftOutR\aleftOut\"\x9d\x02\n" +
+	"\bleft_out\x18\xd2\x01 \x01(\v2\x12.ashlar.v1.LeftOutR\aleftOut\"\xc1\x02\n" +
 	"\x10TrashListRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x14\n" +
@@ -726,7 +735,9 @@ const file_wire_trash_proto_rawDesc = "" +
 	"\x05level\x18\x06 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x123\n" +
 	"\vmin_version\x18\a \x01(\v2\x12.ashlar.v1.VersionR\n" +
 	"minVersion\x12\x17\n" +
-	"\x06former\x18\xdc\x01 \x01(\bR\x06former\"\xda\x01\n" +
+	"\x06former\x18\xdc\x01 \x01(\bR\x06former\x12\"\n" +
+	"\fwith_senders\x18\xf8\n" +
+	" \x01(\bR\vwithSenders\"\xda\x01\n" +
 	"\x0fTrashListAnswer\x122\n" +
 	"\aobjects\x18\x01 \x03(\v2\x18.ashlar.v1.TrashedObjectR\aobjects\x12\x1a\n" +
 	"\bprefixes\x18\x02 \x03(\tR\bprefixes\x12\x12\n" +

@@ -301,6 +301,18 @@ func (m *TrashListRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.WithSenders {
+		i--
+		if m.WithSenders {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x57
+		i--
+		dAtA[i] = 0xc0
+	}
 	if m.Former {
 		i--
 		if m.Former {
@@ -729,6 +741,9 @@ func (m *TrashListRequest) SizeVT() (n int) {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	if m.Former {
+		n += 3
+	}
+	if m.WithSenders {
 		n += 3
 	}
 	n += len(m.unknownFields)
@@ -1739,6 +1754,26 @@ func (m *TrashListRequest) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Former = bool(v != 0)
+		case 1400:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field WithSenders", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.WithSenders = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -208,6 +208,7 @@ type Command struct {
 	//	*Command_SetNewBuckets
 	//	*Command_NoteFindings
 	//	*Command_BindKey
+	//	*Command_Undo
 	Body isCommand_Body `protobuf_oneof:"body"`
 	// The id of the CA that has issued the sender's certificate, if the command makes
 	// something with which the sender could get another certificate or key.
@@ -1302,6 +1303,15 @@ func (x *Command) GetBindKey() *BindKey {
 	return nil
 }
 
+func (x *Command) GetUndo() *pb.CopyPastRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Command_Undo); ok {
+			return x.Undo
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetByAuthority() []byte {
 	if x != nil {
 		return x.ByAuthority
@@ -1763,6 +1773,10 @@ type Command_BindKey struct {
 	BindKey *BindKey `protobuf:"bytes,1330,opt,name=bind_key,json=bindKey,proto3,oneof"` // from feature level 10 on
 }
 
+type Command_Undo struct {
+	Undo *pb.CopyPastRequest `protobuf:"bytes,1400,opt,name=undo,proto3,oneof"` // from feature level 10 on
+}
+
 func (*Command_Bootstrap) isCommand_Body() {}
 
 func (*Command_OpenSession) isCommand_Body() {}
@@ -1974,6 +1988,8 @@ func (*Command_SetNewBuckets) isCommand_Body() {}
 func (*Command_NoteFindings) isCommand_Body() {}
 
 func (*Command_BindKey) isCommand_Body() {}
+
+func (*Command_Undo) isCommand_Body() {}
 
 // Result is what applying one command returned; kept for retries of a session.
 type Result struct {
@@ -2516,8 +2532,12 @@ type Cluster struct {
 	// next one to evict is looked for.
 	AuditSummaries      uint32 `protobuf:"varint,1120,opt,name=audit_summaries,json=auditSummaries,proto3" json:"audit_summaries,omitempty"`
 	AuditEvictionCursor []byte `protobuf:"bytes,1121,opt,name=audit_eviction_cursor,json=auditEvictionCursor,proto3" json:"audit_eviction_cursor,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// From feature level 10 on (state/sender_record.go): the number of the newest sender, and when that level came into
+	// force, unless the cluster began with it.
+	LastSender    uint64  `protobuf:"varint,1400,opt,name=last_sender,json=lastSender,proto3" json:"last_sender,omitempty"`
+	SendersSince  *Moment `protobuf:"bytes,1401,opt,name=senders_since,json=sendersSince,proto3" json:"senders_since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Cluster) Reset() {
@@ -3103,6 +3123,20 @@ func (x *Cluster) GetAuditEvictionCursor() []byte {
 	return nil
 }
 
+func (x *Cluster) GetLastSender() uint64 {
+	if x != nil {
+		return x.LastSender
+	}
+	return 0
+}
+
+func (x *Cluster) GetSendersSince() *Moment {
+	if x != nil {
+		return x.SendersSince
+	}
+	return nil
+}
+
 // AuditSender counts the summaries of one sender. Its changes and its bursts are counted apart.
 type AuditSender struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -3235,7 +3269,7 @@ const file_record_proto_rawDesc = "" +
 	"\frecord.proto\x12\x10ashlar.record.v1\x1a\x13record_backup.proto\x1a\x12record_block.proto\x1a\x13record_bucket.proto\x1a\x11record_cert.proto\x1a\x14record_cluster.proto\x1a\x11record_feed.proto\x1a\x15record_identity.proto\x1a\x10record_key.proto\x1a\x13record_layout.proto\x1a\x16record_lifecycle.proto\x1a\x11record_lock.proto\x1a\x11record_node.proto\x1a\x13record_object.proto\x1a\x13record_prefix.proto\x1a\x12record_quota.proto\x1a\x14record_session.proto\x1a\x15record_snapshot.proto\x1a\x13record_stripe.proto\x1a\x12record_trash.proto\x1a\x13record_upload.proto\x1a\x14record_webhook.proto\x1a\n" +
 	"wire.proto\x1a\x15wire_attributes.proto\x1a\x10wire_block.proto\x1a\x11wire_bucket.proto\x1a\x0fwire_cert.proto\x1a\x12wire_cluster.proto\x1a\x0fwire_feed.proto\x1a\x13wire_identity.proto\x1a\x11wire_import.proto\x1a\x0fwire_lock.proto\x1a\x0fwire_node.proto\x1a\x11wire_object.proto\x1a\x11wire_prefix.proto\x1a\x13wire_snapshot.proto\x1a\x11wire_stripe.proto\x1a\x10wire_trash.proto\x1a\x11wire_upload.proto\x1a\x12wire_webhook.proto\">\n" +
 	"\x05Entry\x125\n" +
-	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xa1<\n" +
+	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xd4<\n" +
 	"\aCommand\x12\x1e\n" +
 	"\vnow_unix_ms\x18\x01 \x01(\x03R\tnowUnixMs\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\tR\arequest\x12\x15\n" +
@@ -3377,7 +3411,9 @@ const file_record_proto_rawDesc = "" +
 	"\x0fset_new_buckets\x18\xd5\x02 \x01(\v2\x15.ashlar.v1.NewBucketsH\x00R\rsetNewBuckets\x12A\n" +
 	"\rnote_findings\x18\xe0\b \x01(\v2\x19.ashlar.v1.FindingHistoryH\x00R\fnoteFindings\x127\n" +
 	"\bbind_key\x18\xb2\n" +
-	" \x01(\v2\x19.ashlar.record.v1.BindKeyH\x00R\abindKey\x12!\n" +
+	" \x01(\v2\x19.ashlar.record.v1.BindKeyH\x00R\abindKey\x121\n" +
+	"\x04undo\x18\xf8\n" +
+	" \x01(\v2\x1a.ashlar.v1.CopyPastRequestH\x00R\x04undo\x12!\n" +
 	"\fby_authority\x18L \x01(\fR\vbyAuthority\x126\n" +
 	"\x06access\x18\xaa\x01 \x01(\v2\x1d.ashlar.record.v1.AccessCheckR\x06access\x12'\n" +
 	"\x05actor\x18\xab\x01 \x01(\v2\x10.ashlar.v1.ActorR\x05actorB\x06\n" +
@@ -3409,7 +3445,7 @@ const file_record_proto_rawDesc = "" +
 	"\x04body\"B\n" +
 	"\fEffectResult\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\rR\aapplied\x12\x18\n" +
-	"\aignored\x18\x02 \x01(\rR\aignored\"\xb2\x1a\n" +
+	"\aignored\x18\x02 \x01(\rR\aignored\"\x94\x1b\n" +
 	"\aCluster\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x1e\n" +
 	"\n" +
@@ -3504,7 +3540,12 @@ const file_record_proto_rawDesc = "" +
 	"\fwrong_parity\x18\xd5\x02 \x01(\v2\x16.ashlar.v1.WrongParityR\vwrongParity\x12:\n" +
 	"\faccess_rules\x18\xe8\a \x01(\v2\x16.ashlar.v1.AccessRulesR\vaccessRules\x12(\n" +
 	"\x0faudit_summaries\x18\xe0\b \x01(\rR\x0eauditSummaries\x123\n" +
-	"\x15audit_eviction_cursor\x18\xe1\b \x01(\fR\x13auditEvictionCursor\"T\n" +
+	"\x15audit_eviction_cursor\x18\xe1\b \x01(\fR\x13auditEvictionCursor\x12 \n" +
+	"\vlast_sender\x18\xf8\n" +
+	" \x01(\x04R\n" +
+	"lastSender\x12>\n" +
+	"\rsenders_since\x18\xf9\n" +
+	" \x01(\v2\x18.ashlar.record.v1.MomentR\fsendersSince\"T\n" +
 	"\vAuditSender\x12\x1c\n" +
 	"\tsummaries\x18\x01 \x01(\rR\tsummaries\x12'\n" +
 	"\x0feviction_cursor\x18\x02 \x01(\fR\x0eevictionCursor\"k\n" +
@@ -3667,6 +3708,7 @@ var file_record_proto_goTypes = []any{
 	(*pb.CodeUse)(nil),                  // 134: ashlar.v1.CodeUse
 	(*pb.WrongParity)(nil),              // 135: ashlar.v1.WrongParity
 	(*pb.AccessRules)(nil),              // 136: ashlar.v1.AccessRules
+	(*Moment)(nil),                      // 137: ashlar.record.v1.Moment
 }
 var file_record_proto_depIdxs = []int32{
 	1,   // 0: ashlar.record.v1.Entry.commands:type_name -> ashlar.record.v1.Command
@@ -3778,58 +3820,60 @@ var file_record_proto_depIdxs = []int32{
 	108, // 106: ashlar.record.v1.Command.set_new_buckets:type_name -> ashlar.v1.NewBuckets
 	109, // 107: ashlar.record.v1.Command.note_findings:type_name -> ashlar.v1.FindingHistory
 	110, // 108: ashlar.record.v1.Command.bind_key:type_name -> ashlar.record.v1.BindKey
-	111, // 109: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
-	112, // 110: ashlar.record.v1.Command.actor:type_name -> ashlar.v1.Actor
-	7,   // 111: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
-	113, // 112: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
-	114, // 113: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
-	115, // 114: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
-	116, // 115: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
-	117, // 116: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
-	118, // 117: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
-	119, // 118: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
-	3,   // 119: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
-	120, // 120: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
-	121, // 121: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
-	122, // 122: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
-	123, // 123: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
-	124, // 124: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
-	125, // 125: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
-	126, // 126: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
-	127, // 127: ashlar.record.v1.Result.identity:type_name -> ashlar.record.v1.IdentityResult
-	7,   // 128: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
-	7,   // 129: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
-	128, // 130: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
-	7,   // 131: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
-	129, // 132: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
-	7,   // 133: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
-	130, // 134: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
-	128, // 135: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
-	7,   // 136: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
-	7,   // 137: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
-	7,   // 138: ashlar.record.v1.Cluster.limits_changed:type_name -> ashlar.v1.Version
-	7,   // 139: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
-	7,   // 140: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
-	131, // 141: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
-	7,   // 142: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
-	132, // 143: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
-	7,   // 144: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
-	128, // 145: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
-	7,   // 146: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
-	7,   // 147: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
-	133, // 148: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
-	134, // 149: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
-	7,   // 150: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
-	7,   // 151: ashlar.record.v1.Cluster.sessions_ended:type_name -> ashlar.v1.Version
-	7,   // 152: ashlar.record.v1.Cluster.keys_shared:type_name -> ashlar.v1.Version
-	108, // 153: ashlar.record.v1.Cluster.new_buckets:type_name -> ashlar.v1.NewBuckets
-	135, // 154: ashlar.record.v1.Cluster.wrong_parity:type_name -> ashlar.v1.WrongParity
-	136, // 155: ashlar.record.v1.Cluster.access_rules:type_name -> ashlar.v1.AccessRules
-	156, // [156:156] is the sub-list for method output_type
-	156, // [156:156] is the sub-list for method input_type
-	156, // [156:156] is the sub-list for extension type_name
-	156, // [156:156] is the sub-list for extension extendee
-	0,   // [0:156] is the sub-list for field type_name
+	57,  // 109: ashlar.record.v1.Command.undo:type_name -> ashlar.v1.CopyPastRequest
+	111, // 110: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
+	112, // 111: ashlar.record.v1.Command.actor:type_name -> ashlar.v1.Actor
+	7,   // 112: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
+	113, // 113: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
+	114, // 114: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
+	115, // 115: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
+	116, // 116: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
+	117, // 117: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
+	118, // 118: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
+	119, // 119: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
+	3,   // 120: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
+	120, // 121: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
+	121, // 122: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
+	122, // 123: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
+	123, // 124: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
+	124, // 125: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
+	125, // 126: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
+	126, // 127: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
+	127, // 128: ashlar.record.v1.Result.identity:type_name -> ashlar.record.v1.IdentityResult
+	7,   // 129: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
+	7,   // 130: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
+	128, // 131: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
+	7,   // 132: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
+	129, // 133: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
+	7,   // 134: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
+	130, // 135: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
+	128, // 136: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
+	7,   // 137: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
+	7,   // 138: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
+	7,   // 139: ashlar.record.v1.Cluster.limits_changed:type_name -> ashlar.v1.Version
+	7,   // 140: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
+	7,   // 141: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
+	131, // 142: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
+	7,   // 143: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
+	132, // 144: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
+	7,   // 145: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
+	128, // 146: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
+	7,   // 147: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
+	7,   // 148: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
+	133, // 149: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
+	134, // 150: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
+	7,   // 151: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
+	7,   // 152: ashlar.record.v1.Cluster.sessions_ended:type_name -> ashlar.v1.Version
+	7,   // 153: ashlar.record.v1.Cluster.keys_shared:type_name -> ashlar.v1.Version
+	108, // 154: ashlar.record.v1.Cluster.new_buckets:type_name -> ashlar.v1.NewBuckets
+	135, // 155: ashlar.record.v1.Cluster.wrong_parity:type_name -> ashlar.v1.WrongParity
+	136, // 156: ashlar.record.v1.Cluster.access_rules:type_name -> ashlar.v1.AccessRules
+	137, // 157: ashlar.record.v1.Cluster.senders_since:type_name -> ashlar.record.v1.Moment
+	158, // [158:158] is the sub-list for method output_type
+	158, // [158:158] is the sub-list for method input_type
+	158, // [158:158] is the sub-list for extension type_name
+	158, // [158:158] is the sub-list for extension extendee
+	0,   // [0:158] is the sub-list for field type_name
 }
 
 func init() { file_record_proto_init() }
@@ -3965,6 +4009,7 @@ func file_record_proto_init() {
 		(*Command_SetNewBuckets)(nil),
 		(*Command_NoteFindings)(nil),
 		(*Command_BindKey)(nil),
+		(*Command_Undo)(nil),
 	}
 	file_record_proto_msgTypes[2].OneofWrappers = []any{
 		(*Result_Commit)(nil),

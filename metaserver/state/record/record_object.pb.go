@@ -225,7 +225,20 @@ type Object struct {
 	// From feature level 3 on: it came from another store.
 	Imported *Imported `protobuf:"bytes,70,opt,name=imported,proto3" json:"imported,omitempty"`
 	// From feature level 8 on: the time from which it counts as a version, if that is not the second of modified_unix_ms.
-	DatedUnixMs   int64 `protobuf:"varint,1100,opt,name=dated_unix_ms,json=datedUnixMs,proto3" json:"dated_unix_ms,omitempty"`
+	DatedUnixMs int64 `protobuf:"varint,1100,opt,name=dated_unix_ms,json=datedUnixMs,proto3" json:"dated_unix_ms,omitempty"`
+	// The rest is from feature level 10 on (state/sender_record.go). These are the numbers of the senders who have stored
+	// it, and who have ended its last time as the newest version of its name.
+	By      uint64 `protobuf:"varint,17,opt,name=by,proto3" json:"by,omitempty"`
+	EndedBy uint64 `protobuf:"varint,18,opt,name=ended_by,json=endedBy,proto3" json:"ended_by,omitempty"`
+	// In a bucket with versioning: the name had a current object just before.
+	FollowsObject bool `protobuf:"varint,19,opt,name=follows_object,json=followsObject,proto3" json:"follows_object,omitempty"`
+	// If a restore or an undo has stored or ended it: the name was then as it had been at this version.
+	AsOf      *pb.Version `protobuf:"bytes,1400,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`
+	EndedAsOf *pb.Version `protobuf:"bytes,1401,opt,name=ended_as_of,json=endedAsOf,proto3" json:"ended_as_of,omitempty"`
+	// Set if it has become the newest version of its name again.
+	Returned *Return `protobuf:"bytes,1402,opt,name=returned,proto3" json:"returned,omitempty"`
+	// Each sender's last change of its tags or its ACL, the oldest first.
+	Retagged      []*Change `protobuf:"bytes,1403,rep,name=retagged,proto3" json:"retagged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -428,19 +441,204 @@ func (x *Object) GetDatedUnixMs() int64 {
 	return 0
 }
 
+func (x *Object) GetBy() uint64 {
+	if x != nil {
+		return x.By
+	}
+	return 0
+}
+
+func (x *Object) GetEndedBy() uint64 {
+	if x != nil {
+		return x.EndedBy
+	}
+	return 0
+}
+
+func (x *Object) GetFollowsObject() bool {
+	if x != nil {
+		return x.FollowsObject
+	}
+	return false
+}
+
+func (x *Object) GetAsOf() *pb.Version {
+	if x != nil {
+		return x.AsOf
+	}
+	return nil
+}
+
+func (x *Object) GetEndedAsOf() *pb.Version {
+	if x != nil {
+		return x.EndedAsOf
+	}
+	return nil
+}
+
+func (x *Object) GetReturned() *Return {
+	if x != nil {
+		return x.Returned
+	}
+	return nil
+}
+
+func (x *Object) GetRetagged() []*Change {
+	if x != nil {
+		return x.Retagged
+	}
+	return nil
+}
+
+// Change says who has changed something, and when.
+type Change struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 0 stands for several senders.
+	By            uint64      `protobuf:"varint,1,opt,name=by,proto3" json:"by,omitempty"`
+	Version       *pb.Version `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	UnixMs        int64       `protobuf:"varint,3,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Change) Reset() {
+	*x = Change{}
+	mi := &file_record_object_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Change) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Change) ProtoMessage() {}
+
+func (x *Change) ProtoReflect() protoreflect.Message {
+	mi := &file_record_object_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Change.ProtoReflect.Descriptor instead.
+func (*Change) Descriptor() ([]byte, []int) {
+	return file_record_object_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Change) GetBy() uint64 {
+	if x != nil {
+		return x.By
+	}
+	return 0
+}
+
+func (x *Change) GetVersion() *pb.Version {
+	if x != nil {
+		return x.Version
+	}
+	return nil
+}
+
+func (x *Change) GetUnixMs() int64 {
+	if x != nil {
+		return x.UnixMs
+	}
+	return 0
+}
+
+// Return says how an old version has become the newest: the one above it was deleted by its id, or it was undeleted.
+type Return struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Change *Change                `protobuf:"bytes,1,opt,name=change,proto3" json:"change,omitempty"`
+	// As in Object.
+	FollowsObject bool `protobuf:"varint,2,opt,name=follows_object,json=followsObject,proto3" json:"follows_object,omitempty"`
+	// The version above it, if that was a delete marker.
+	Marker *Object `protobuf:"bytes,3,opt,name=marker,proto3" json:"marker,omitempty"`
+	// What has ended its first time as the newest version. Not set after an undelete.
+	FirstEnd      *Change `protobuf:"bytes,4,opt,name=first_end,json=firstEnd,proto3" json:"first_end,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Return) Reset() {
+	*x = Return{}
+	mi := &file_record_object_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Return) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Return) ProtoMessage() {}
+
+func (x *Return) ProtoReflect() protoreflect.Message {
+	mi := &file_record_object_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Return.ProtoReflect.Descriptor instead.
+func (*Return) Descriptor() ([]byte, []int) {
+	return file_record_object_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Return) GetChange() *Change {
+	if x != nil {
+		return x.Change
+	}
+	return nil
+}
+
+func (x *Return) GetFollowsObject() bool {
+	if x != nil {
+		return x.FollowsObject
+	}
+	return false
+}
+
+func (x *Return) GetMarker() *Object {
+	if x != nil {
+		return x.Marker
+	}
+	return nil
+}
+
+func (x *Return) GetFirstEnd() *Change {
+	if x != nil {
+		return x.FirstEnd
+	}
+	return nil
+}
+
 type Imported struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The version id; empty for a null version.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// From feature level 9 on: the age that it had at the import, if lifecycle rules count that (state/lifecycle_age.go).
-	AgeMs         uint64 `protobuf:"varint,1190,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	AgeMs uint64 `protobuf:"varint,1190,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	// From feature level 10 on: when it was imported.
+	UnixMs        int64 `protobuf:"varint,1400,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Imported) Reset() {
 	*x = Imported{}
-	mi := &file_record_object_proto_msgTypes[4]
+	mi := &file_record_object_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -452,7 +650,7 @@ func (x *Imported) String() string {
 func (*Imported) ProtoMessage() {}
 
 func (x *Imported) ProtoReflect() protoreflect.Message {
-	mi := &file_record_object_proto_msgTypes[4]
+	mi := &file_record_object_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -465,7 +663,7 @@ func (x *Imported) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Imported.ProtoReflect.Descriptor instead.
 func (*Imported) Descriptor() ([]byte, []int) {
-	return file_record_object_proto_rawDescGZIP(), []int{4}
+	return file_record_object_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Imported) GetId() string {
@@ -478,6 +676,13 @@ func (x *Imported) GetId() string {
 func (x *Imported) GetAgeMs() uint64 {
 	if x != nil {
 		return x.AgeMs
+	}
+	return 0
+}
+
+func (x *Imported) GetUnixMs() int64 {
+	if x != nil {
+		return x.UnixMs
 	}
 	return 0
 }
@@ -498,7 +703,7 @@ type Replacement struct {
 
 func (x *Replacement) Reset() {
 	*x = Replacement{}
-	mi := &file_record_object_proto_msgTypes[5]
+	mi := &file_record_object_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -510,7 +715,7 @@ func (x *Replacement) String() string {
 func (*Replacement) ProtoMessage() {}
 
 func (x *Replacement) ProtoReflect() protoreflect.Message {
-	mi := &file_record_object_proto_msgTypes[5]
+	mi := &file_record_object_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -523,7 +728,7 @@ func (x *Replacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replacement.ProtoReflect.Descriptor instead.
 func (*Replacement) Descriptor() ([]byte, []int) {
-	return file_record_object_proto_rawDescGZIP(), []int{5}
+	return file_record_object_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Replacement) GetVersion() *pb.Version {
@@ -581,7 +786,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_record_object_proto_msgTypes[6]
+	mi := &file_record_object_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -593,7 +798,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_record_object_proto_msgTypes[6]
+	mi := &file_record_object_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -606,7 +811,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_record_object_proto_rawDescGZIP(), []int{6}
+	return file_record_object_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Job) GetBlocks() *pb.Blocks {
@@ -673,7 +878,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_record_object_proto_msgTypes[7]
+	mi := &file_record_object_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -685,7 +890,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_record_object_proto_msgTypes[7]
+	mi := &file_record_object_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -698,7 +903,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_record_object_proto_rawDescGZIP(), []int{7}
+	return file_record_object_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Hold) GetBucket() string {
@@ -776,7 +981,7 @@ type ReleaseHold struct {
 
 func (x *ReleaseHold) Reset() {
 	*x = ReleaseHold{}
-	mi := &file_record_object_proto_msgTypes[8]
+	mi := &file_record_object_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -788,7 +993,7 @@ func (x *ReleaseHold) String() string {
 func (*ReleaseHold) ProtoMessage() {}
 
 func (x *ReleaseHold) ProtoReflect() protoreflect.Message {
-	mi := &file_record_object_proto_msgTypes[8]
+	mi := &file_record_object_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -801,7 +1006,7 @@ func (x *ReleaseHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHold.ProtoReflect.Descriptor instead.
 func (*ReleaseHold) Descriptor() ([]byte, []int) {
-	return file_record_object_proto_rawDescGZIP(), []int{8}
+	return file_record_object_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ReleaseHold) GetHold() []byte {
@@ -839,7 +1044,7 @@ const file_record_object_proto_rawDesc = "" +
 	"\x05count\x18\x03 \x01(\rR\x05count\"C\n" +
 	"\x11UnreferenceResult\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\rR\aapplied\x12\x14\n" +
-	"\x05stale\x18\x02 \x01(\rR\x05stale\"\xde\a\n" +
+	"\x05stale\x18\x02 \x01(\rR\x05stale\"\xfd\t\n" +
 	"\x06Object\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12!\n" +
@@ -871,10 +1076,32 @@ const file_record_object_proto_rawDesc = "" +
 	"\x04born\x18P \x01(\v2\x12.ashlar.v1.VersionR\x04born\x12*\n" +
 	"\x04lock\x182 \x01(\v2\x16.ashlar.record.v1.LockR\x04lock\x126\n" +
 	"\bimported\x18F \x01(\v2\x1a.ashlar.record.v1.ImportedR\bimported\x12#\n" +
-	"\rdated_unix_ms\x18\xcc\b \x01(\x03R\vdatedUnixMs\"2\n" +
+	"\rdated_unix_ms\x18\xcc\b \x01(\x03R\vdatedUnixMs\x12\x0e\n" +
+	"\x02by\x18\x11 \x01(\x04R\x02by\x12\x19\n" +
+	"\bended_by\x18\x12 \x01(\x04R\aendedBy\x12%\n" +
+	"\x0efollows_object\x18\x13 \x01(\bR\rfollowsObject\x12(\n" +
+	"\x05as_of\x18\xf8\n" +
+	" \x01(\v2\x12.ashlar.v1.VersionR\x04asOf\x123\n" +
+	"\vended_as_of\x18\xf9\n" +
+	" \x01(\v2\x12.ashlar.v1.VersionR\tendedAsOf\x125\n" +
+	"\breturned\x18\xfa\n" +
+	" \x01(\v2\x18.ashlar.record.v1.ReturnR\breturned\x125\n" +
+	"\bretagged\x18\xfb\n" +
+	" \x03(\v2\x18.ashlar.record.v1.ChangeR\bretagged\"_\n" +
+	"\x06Change\x12\x0e\n" +
+	"\x02by\x18\x01 \x01(\x04R\x02by\x12,\n" +
+	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x17\n" +
+	"\aunix_ms\x18\x03 \x01(\x03R\x06unixMs\"\xca\x01\n" +
+	"\x06Return\x120\n" +
+	"\x06change\x18\x01 \x01(\v2\x18.ashlar.record.v1.ChangeR\x06change\x12%\n" +
+	"\x0efollows_object\x18\x02 \x01(\bR\rfollowsObject\x120\n" +
+	"\x06marker\x18\x03 \x01(\v2\x18.ashlar.record.v1.ObjectR\x06marker\x125\n" +
+	"\tfirst_end\x18\x04 \x01(\v2\x18.ashlar.record.v1.ChangeR\bfirstEnd\"L\n" +
 	"\bImported\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
-	"\x06age_ms\x18\xa6\t \x01(\x04R\x05ageMs\"\xb2\x01\n" +
+	"\x06age_ms\x18\xa6\t \x01(\x04R\x05ageMs\x12\x18\n" +
+	"\aunix_ms\x18\xf8\n" +
+	" \x01(\x03R\x06unixMs\"\xb2\x01\n" +
 	"\vReplacement\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x17\n" +
 	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\x12\x1d\n" +
@@ -920,49 +1147,59 @@ func file_record_object_proto_rawDescGZIP() []byte {
 	return file_record_object_proto_rawDescData
 }
 
-var file_record_object_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_record_object_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_record_object_proto_goTypes = []any{
 	(*Unreference)(nil),       // 0: ashlar.record.v1.Unreference
 	(*UnreferenceStep)(nil),   // 1: ashlar.record.v1.UnreferenceStep
 	(*UnreferenceResult)(nil), // 2: ashlar.record.v1.UnreferenceResult
 	(*Object)(nil),            // 3: ashlar.record.v1.Object
-	(*Imported)(nil),          // 4: ashlar.record.v1.Imported
-	(*Replacement)(nil),       // 5: ashlar.record.v1.Replacement
-	(*Job)(nil),               // 6: ashlar.record.v1.Job
-	(*Hold)(nil),              // 7: ashlar.record.v1.Hold
-	(*ReleaseHold)(nil),       // 8: ashlar.record.v1.ReleaseHold
-	(*pb.Version)(nil),        // 9: ashlar.v1.Version
-	(*pb.Meta)(nil),           // 10: ashlar.v1.Meta
-	(*pb.Blocks)(nil),         // 11: ashlar.v1.Blocks
-	(*pb.Labels)(nil),         // 12: ashlar.v1.Labels
-	(*pb.Attributes)(nil),     // 13: ashlar.v1.Attributes
-	(*Lock)(nil),              // 14: ashlar.record.v1.Lock
+	(*Change)(nil),            // 4: ashlar.record.v1.Change
+	(*Return)(nil),            // 5: ashlar.record.v1.Return
+	(*Imported)(nil),          // 6: ashlar.record.v1.Imported
+	(*Replacement)(nil),       // 7: ashlar.record.v1.Replacement
+	(*Job)(nil),               // 8: ashlar.record.v1.Job
+	(*Hold)(nil),              // 9: ashlar.record.v1.Hold
+	(*ReleaseHold)(nil),       // 10: ashlar.record.v1.ReleaseHold
+	(*pb.Version)(nil),        // 11: ashlar.v1.Version
+	(*pb.Meta)(nil),           // 12: ashlar.v1.Meta
+	(*pb.Blocks)(nil),         // 13: ashlar.v1.Blocks
+	(*pb.Labels)(nil),         // 14: ashlar.v1.Labels
+	(*pb.Attributes)(nil),     // 15: ashlar.v1.Attributes
+	(*Lock)(nil),              // 16: ashlar.record.v1.Lock
 }
 var file_record_object_proto_depIdxs = []int32{
 	1,  // 0: ashlar.record.v1.Unreference.steps:type_name -> ashlar.record.v1.UnreferenceStep
-	9,  // 1: ashlar.record.v1.UnreferenceStep.job:type_name -> ashlar.v1.Version
-	9,  // 2: ashlar.record.v1.Object.version:type_name -> ashlar.v1.Version
-	10, // 3: ashlar.record.v1.Object.user_metadata:type_name -> ashlar.v1.Meta
-	9,  // 4: ashlar.record.v1.Object.inline_key:type_name -> ashlar.v1.Version
-	11, // 5: ashlar.record.v1.Object.blocks:type_name -> ashlar.v1.Blocks
-	12, // 6: ashlar.record.v1.Object.labels:type_name -> ashlar.v1.Labels
-	13, // 7: ashlar.record.v1.Object.attributes:type_name -> ashlar.v1.Attributes
-	9,  // 8: ashlar.record.v1.Object.attributes_changed:type_name -> ashlar.v1.Version
-	9,  // 9: ashlar.record.v1.Object.first:type_name -> ashlar.v1.Version
-	5,  // 10: ashlar.record.v1.Object.replaced:type_name -> ashlar.record.v1.Replacement
-	9,  // 11: ashlar.record.v1.Object.born:type_name -> ashlar.v1.Version
-	14, // 12: ashlar.record.v1.Object.lock:type_name -> ashlar.record.v1.Lock
-	4,  // 13: ashlar.record.v1.Object.imported:type_name -> ashlar.record.v1.Imported
-	9,  // 14: ashlar.record.v1.Replacement.version:type_name -> ashlar.v1.Version
-	11, // 15: ashlar.record.v1.Job.blocks:type_name -> ashlar.v1.Blocks
-	9,  // 16: ashlar.record.v1.Hold.version:type_name -> ashlar.v1.Version
-	6,  // 17: ashlar.record.v1.Hold.content:type_name -> ashlar.record.v1.Job
-	9,  // 18: ashlar.record.v1.Hold.ended:type_name -> ashlar.v1.Version
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	11, // 1: ashlar.record.v1.UnreferenceStep.job:type_name -> ashlar.v1.Version
+	11, // 2: ashlar.record.v1.Object.version:type_name -> ashlar.v1.Version
+	12, // 3: ashlar.record.v1.Object.user_metadata:type_name -> ashlar.v1.Meta
+	11, // 4: ashlar.record.v1.Object.inline_key:type_name -> ashlar.v1.Version
+	13, // 5: ashlar.record.v1.Object.blocks:type_name -> ashlar.v1.Blocks
+	14, // 6: ashlar.record.v1.Object.labels:type_name -> ashlar.v1.Labels
+	15, // 7: ashlar.record.v1.Object.attributes:type_name -> ashlar.v1.Attributes
+	11, // 8: ashlar.record.v1.Object.attributes_changed:type_name -> ashlar.v1.Version
+	11, // 9: ashlar.record.v1.Object.first:type_name -> ashlar.v1.Version
+	7,  // 10: ashlar.record.v1.Object.replaced:type_name -> ashlar.record.v1.Replacement
+	11, // 11: ashlar.record.v1.Object.born:type_name -> ashlar.v1.Version
+	16, // 12: ashlar.record.v1.Object.lock:type_name -> ashlar.record.v1.Lock
+	6,  // 13: ashlar.record.v1.Object.imported:type_name -> ashlar.record.v1.Imported
+	11, // 14: ashlar.record.v1.Object.as_of:type_name -> ashlar.v1.Version
+	11, // 15: ashlar.record.v1.Object.ended_as_of:type_name -> ashlar.v1.Version
+	5,  // 16: ashlar.record.v1.Object.returned:type_name -> ashlar.record.v1.Return
+	4,  // 17: ashlar.record.v1.Object.retagged:type_name -> ashlar.record.v1.Change
+	11, // 18: ashlar.record.v1.Change.version:type_name -> ashlar.v1.Version
+	4,  // 19: ashlar.record.v1.Return.change:type_name -> ashlar.record.v1.Change
+	3,  // 20: ashlar.record.v1.Return.marker:type_name -> ashlar.record.v1.Object
+	4,  // 21: ashlar.record.v1.Return.first_end:type_name -> ashlar.record.v1.Change
+	11, // 22: ashlar.record.v1.Replacement.version:type_name -> ashlar.v1.Version
+	13, // 23: ashlar.record.v1.Job.blocks:type_name -> ashlar.v1.Blocks
+	11, // 24: ashlar.record.v1.Hold.version:type_name -> ashlar.v1.Version
+	8,  // 25: ashlar.record.v1.Hold.content:type_name -> ashlar.record.v1.Job
+	11, // 26: ashlar.record.v1.Hold.ended:type_name -> ashlar.v1.Version
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_record_object_proto_init() }
@@ -977,7 +1214,7 @@ func file_record_object_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_record_object_proto_rawDesc), len(file_record_object_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -541,7 +541,9 @@ type PendingCopy struct {
 	// none yet.
 	Upload []byte `protobuf:"bytes,3,opt,name=upload,proto3" json:"upload,omitempty"`
 	// Up to this byte, the blocks of the upload were found with a quorum of trusted copies.
-	Ready         uint64 `protobuf:"varint,4,opt,name=ready,proto3" json:"ready,omitempty"`
+	Ready uint64 `protobuf:"varint,4,opt,name=ready,proto3" json:"ready,omitempty"`
+	// Set in an undo.
+	Walk          *UndoWalk `protobuf:"bytes,1400,opt,name=walk,proto3" json:"walk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -604,6 +606,145 @@ func (x *PendingCopy) GetReady() uint64 {
 	return 0
 }
 
+func (x *PendingCopy) GetWalk() *UndoWalk {
+	if x != nil {
+		return x.Walk
+	}
+	return nil
+}
+
+// UndoWalk says how far an undo has read the history of a name, from the newest change back (state/undo_walk.go).
+type UndoWalk struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The version in the key of the last row that was read.
+	Row *pb.Version `protobuf:"bytes,1,opt,name=row,proto3" json:"row,omitempty"`
+	// The last change that was read, and whether the name had an object before it.
+	Change      *pb.Version `protobuf:"bytes,2,opt,name=change,proto3" json:"change,omitempty"`
+	NeedsObject bool        `protobuf:"varint,3,opt,name=needs_object,json=needsObject,proto3" json:"needs_object,omitempty"`
+	// A restore or an undo has already taken back the changes above this version.
+	SkipTo *pb.Version `protobuf:"bytes,4,opt,name=skip_to,json=skipTo,proto3" json:"skip_to,omitempty"`
+	// The oldest change to take back so far.
+	Oldest *pb.Version `protobuf:"bytes,5,opt,name=oldest,proto3" json:"oldest,omitempty"`
+	// What the name had before that is known: the object in the row source, or none.
+	HasChosen bool        `protobuf:"varint,6,opt,name=has_chosen,json=hasChosen,proto3" json:"has_chosen,omitempty"`
+	Source    *pb.Version `protobuf:"bytes,7,opt,name=source,proto3" json:"source,omitempty"`
+	// Set once the walk has passed somebody else's change: why an older change of the senders stays.
+	Obstacle pb.RestoreStep_Reason `protobuf:"varint,8,opt,name=obstacle,proto3,enum=ashlar.v1.RestoreStep_Reason" json:"obstacle,omitempty"`
+	IsDone   bool                  `protobuf:"varint,9,opt,name=is_done,json=isDone,proto3" json:"is_done,omitempty"`
+	Reason   pb.RestoreStep_Reason `protobuf:"varint,10,opt,name=reason,proto3,enum=ashlar.v1.RestoreStep_Reason" json:"reason,omitempty"`
+	// In a job, it tells a later step whether the name has changed meanwhile. In a preview, it is the name.
+	Head          []byte `protobuf:"bytes,11,opt,name=head,proto3" json:"head,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UndoWalk) Reset() {
+	*x = UndoWalk{}
+	mi := &file_record_prefix_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UndoWalk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UndoWalk) ProtoMessage() {}
+
+func (x *UndoWalk) ProtoReflect() protoreflect.Message {
+	mi := &file_record_prefix_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UndoWalk.ProtoReflect.Descriptor instead.
+func (*UndoWalk) Descriptor() ([]byte, []int) {
+	return file_record_prefix_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *UndoWalk) GetRow() *pb.Version {
+	if x != nil {
+		return x.Row
+	}
+	return nil
+}
+
+func (x *UndoWalk) GetChange() *pb.Version {
+	if x != nil {
+		return x.Change
+	}
+	return nil
+}
+
+func (x *UndoWalk) GetNeedsObject() bool {
+	if x != nil {
+		return x.NeedsObject
+	}
+	return false
+}
+
+func (x *UndoWalk) GetSkipTo() *pb.Version {
+	if x != nil {
+		return x.SkipTo
+	}
+	return nil
+}
+
+func (x *UndoWalk) GetOldest() *pb.Version {
+	if x != nil {
+		return x.Oldest
+	}
+	return nil
+}
+
+func (x *UndoWalk) GetHasChosen() bool {
+	if x != nil {
+		return x.HasChosen
+	}
+	return false
+}
+
+func (x *UndoWalk) GetSource() *pb.Version {
+	if x != nil {
+		return x.Source
+	}
+	return nil
+}
+
+func (x *UndoWalk) GetObstacle() pb.RestoreStep_Reason {
+	if x != nil {
+		return x.Obstacle
+	}
+	return pb.RestoreStep_Reason(0)
+}
+
+func (x *UndoWalk) GetIsDone() bool {
+	if x != nil {
+		return x.IsDone
+	}
+	return false
+}
+
+func (x *UndoWalk) GetReason() pb.RestoreStep_Reason {
+	if x != nil {
+		return x.Reason
+	}
+	return pb.RestoreStep_Reason(0)
+}
+
+func (x *UndoWalk) GetHead() []byte {
+	if x != nil {
+		return x.Head
+	}
+	return nil
+}
+
 var File_record_prefix_proto protoreflect.FileDescriptor
 
 const file_record_prefix_proto_rawDesc = "" +
@@ -653,12 +794,28 @@ const file_record_prefix_proto_rawDesc = "" +
 	"\x05State\x12\v\n" +
 	"\aRUNNING\x10\x00\x12\b\n" +
 	"\x04DONE\x10\x01\x12\f\n" +
-	"\bCANCELED\x10\x02\"}\n" +
+	"\bCANCELED\x10\x02\"\xae\x01\n" +
 	"\vPendingCopy\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x12\n" +
 	"\x04same\x18\x02 \x01(\x04R\x04same\x12\x16\n" +
 	"\x06upload\x18\x03 \x01(\fR\x06upload\x12\x14\n" +
-	"\x05ready\x18\x04 \x01(\x04R\x05readyB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
+	"\x05ready\x18\x04 \x01(\x04R\x05ready\x12/\n" +
+	"\x04walk\x18\xf8\n" +
+	" \x01(\v2\x1a.ashlar.record.v1.UndoWalkR\x04walk\"\xc2\x03\n" +
+	"\bUndoWalk\x12$\n" +
+	"\x03row\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03row\x12*\n" +
+	"\x06change\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\x06change\x12!\n" +
+	"\fneeds_object\x18\x03 \x01(\bR\vneedsObject\x12+\n" +
+	"\askip_to\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\x06skipTo\x12*\n" +
+	"\x06oldest\x18\x05 \x01(\v2\x12.ashlar.v1.VersionR\x06oldest\x12\x1d\n" +
+	"\n" +
+	"has_chosen\x18\x06 \x01(\bR\thasChosen\x12*\n" +
+	"\x06source\x18\a \x01(\v2\x12.ashlar.v1.VersionR\x06source\x129\n" +
+	"\bobstacle\x18\b \x01(\x0e2\x1d.ashlar.v1.RestoreStep.ReasonR\bobstacle\x12\x17\n" +
+	"\ais_done\x18\t \x01(\bR\x06isDone\x125\n" +
+	"\x06reason\x18\n" +
+	" \x01(\x0e2\x1d.ashlar.v1.RestoreStep.ReasonR\x06reason\x12\x12\n" +
+	"\x04head\x18\v \x01(\fR\x04headB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
 
 var (
 	file_record_prefix_proto_rawDescOnce sync.Once
@@ -673,36 +830,46 @@ func file_record_prefix_proto_rawDescGZIP() []byte {
 }
 
 var file_record_prefix_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_record_prefix_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_record_prefix_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_record_prefix_proto_goTypes = []any{
-	(PrefixJob_State)(0),     // 0: ashlar.record.v1.PrefixJob.State
-	(*DeletePrefixStep)(nil), // 1: ashlar.record.v1.DeletePrefixStep
-	(*CopyPrefixStep)(nil),   // 2: ashlar.record.v1.CopyPrefixStep
-	(*CancelPrefixJob)(nil),  // 3: ashlar.record.v1.CancelPrefixJob
-	(*PrefixStepResult)(nil), // 4: ashlar.record.v1.PrefixStepResult
-	(*PrefixJob)(nil),        // 5: ashlar.record.v1.PrefixJob
-	(*PendingCopy)(nil),      // 6: ashlar.record.v1.PendingCopy
-	(*pb.Version)(nil),       // 7: ashlar.v1.Version
-	(*pb.PrefixCopy)(nil),    // 8: ashlar.v1.PrefixCopy
-	(*pb.Actor)(nil),         // 9: ashlar.v1.Actor
-	(*pb.AuditRow)(nil),      // 10: ashlar.v1.AuditRow
+	(PrefixJob_State)(0),       // 0: ashlar.record.v1.PrefixJob.State
+	(*DeletePrefixStep)(nil),   // 1: ashlar.record.v1.DeletePrefixStep
+	(*CopyPrefixStep)(nil),     // 2: ashlar.record.v1.CopyPrefixStep
+	(*CancelPrefixJob)(nil),    // 3: ashlar.record.v1.CancelPrefixJob
+	(*PrefixStepResult)(nil),   // 4: ashlar.record.v1.PrefixStepResult
+	(*PrefixJob)(nil),          // 5: ashlar.record.v1.PrefixJob
+	(*PendingCopy)(nil),        // 6: ashlar.record.v1.PendingCopy
+	(*UndoWalk)(nil),           // 7: ashlar.record.v1.UndoWalk
+	(*pb.Version)(nil),         // 8: ashlar.v1.Version
+	(*pb.PrefixCopy)(nil),      // 9: ashlar.v1.PrefixCopy
+	(*pb.Actor)(nil),           // 10: ashlar.v1.Actor
+	(*pb.AuditRow)(nil),        // 11: ashlar.v1.AuditRow
+	(pb.RestoreStep_Reason)(0), // 12: ashlar.v1.RestoreStep.Reason
 }
 var file_record_prefix_proto_depIdxs = []int32{
-	7,  // 0: ashlar.record.v1.DeletePrefixStep.job:type_name -> ashlar.v1.Version
-	7,  // 1: ashlar.record.v1.CopyPrefixStep.job:type_name -> ashlar.v1.Version
-	7,  // 2: ashlar.record.v1.CancelPrefixJob.job:type_name -> ashlar.v1.Version
-	7,  // 3: ashlar.record.v1.PrefixJob.upto:type_name -> ashlar.v1.Version
+	8,  // 0: ashlar.record.v1.DeletePrefixStep.job:type_name -> ashlar.v1.Version
+	8,  // 1: ashlar.record.v1.CopyPrefixStep.job:type_name -> ashlar.v1.Version
+	8,  // 2: ashlar.record.v1.CancelPrefixJob.job:type_name -> ashlar.v1.Version
+	8,  // 3: ashlar.record.v1.PrefixJob.upto:type_name -> ashlar.v1.Version
 	0,  // 4: ashlar.record.v1.PrefixJob.state:type_name -> ashlar.record.v1.PrefixJob.State
-	7,  // 5: ashlar.record.v1.PrefixJob.ended:type_name -> ashlar.v1.Version
-	8,  // 6: ashlar.record.v1.PrefixJob.copy:type_name -> ashlar.v1.PrefixCopy
-	9,  // 7: ashlar.record.v1.PrefixJob.actor:type_name -> ashlar.v1.Actor
-	10, // 8: ashlar.record.v1.PrefixJob.sender:type_name -> ashlar.v1.AuditRow
-	7,  // 9: ashlar.record.v1.PendingCopy.version:type_name -> ashlar.v1.Version
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	8,  // 5: ashlar.record.v1.PrefixJob.ended:type_name -> ashlar.v1.Version
+	9,  // 6: ashlar.record.v1.PrefixJob.copy:type_name -> ashlar.v1.PrefixCopy
+	10, // 7: ashlar.record.v1.PrefixJob.actor:type_name -> ashlar.v1.Actor
+	11, // 8: ashlar.record.v1.PrefixJob.sender:type_name -> ashlar.v1.AuditRow
+	8,  // 9: ashlar.record.v1.PendingCopy.version:type_name -> ashlar.v1.Version
+	7,  // 10: ashlar.record.v1.PendingCopy.walk:type_name -> ashlar.record.v1.UndoWalk
+	8,  // 11: ashlar.record.v1.UndoWalk.row:type_name -> ashlar.v1.Version
+	8,  // 12: ashlar.record.v1.UndoWalk.change:type_name -> ashlar.v1.Version
+	8,  // 13: ashlar.record.v1.UndoWalk.skip_to:type_name -> ashlar.v1.Version
+	8,  // 14: ashlar.record.v1.UndoWalk.oldest:type_name -> ashlar.v1.Version
+	8,  // 15: ashlar.record.v1.UndoWalk.source:type_name -> ashlar.v1.Version
+	12, // 16: ashlar.record.v1.UndoWalk.obstacle:type_name -> ashlar.v1.RestoreStep.Reason
+	12, // 17: ashlar.record.v1.UndoWalk.reason:type_name -> ashlar.v1.RestoreStep.Reason
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_record_prefix_proto_init() }
@@ -716,7 +883,7 @@ func file_record_prefix_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_record_prefix_proto_rawDesc), len(file_record_prefix_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -718,7 +718,9 @@ type VersionsPast struct {
 	LatestSecond int64         `protobuf:"varint,2,opt,name=latest_second,json=latestSecond,proto3" json:"latest_second,omitempty"`
 	Gaps         []*VersionGap `protobuf:"bytes,3,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	// Some versions come from another store.
-	Imported      bool `protobuf:"varint,4,opt,name=imported,proto3" json:"imported,omitempty"`
+	Imported bool `protobuf:"varint,4,opt,name=imported,proto3" json:"imported,omitempty"`
+	// From feature level 10 on: each sender's last removal of an object version, the oldest first.
+	Purges        []*Change `protobuf:"bytes,1400,rep,name=purges,proto3" json:"purges,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -779,6 +781,13 @@ func (x *VersionsPast) GetImported() bool {
 		return x.Imported
 	}
 	return false
+}
+
+func (x *VersionsPast) GetPurges() []*Change {
+	if x != nil {
+		return x.Purges
+	}
+	return nil
 }
 
 // VersionGap is a range of seconds, with both ends, at whose start a bucket's versions may not show what it held.
@@ -889,12 +898,14 @@ const file_record_snapshot_proto_rawDesc = "" +
 	"\x0fchanged_unix_ms\x18\xcd\b \x01(\x03R\rchangedUnixMs\x12+\n" +
 	"\x11requested_unix_ms\x18\xce\b \x01(\x03R\x0frequestedUnixMs\x121\n" +
 	"\x04lost\x18\xcf\b \x03(\v2\x1c.ashlar.record.v1.VersionGapR\x04lost\x12E\n" +
-	"\x0flost_if_refuted\x18\xd0\b \x03(\v2\x1c.ashlar.record.v1.VersionGapR\rlostIfRefuted\"\xa4\x01\n" +
+	"\x0flost_if_refuted\x18\xd0\b \x03(\v2\x1c.ashlar.record.v1.VersionGapR\rlostIfRefuted\"\xd7\x01\n" +
 	"\fVersionsPast\x12!\n" +
 	"\ffirst_second\x18\x01 \x01(\x03R\vfirstSecond\x12#\n" +
 	"\rlatest_second\x18\x02 \x01(\x03R\flatestSecond\x120\n" +
 	"\x04gaps\x18\x03 \x03(\v2\x1c.ashlar.record.v1.VersionGapR\x04gaps\x12\x1a\n" +
-	"\bimported\x18\x04 \x01(\bR\bimported\"\x99\x02\n" +
+	"\bimported\x18\x04 \x01(\bR\bimported\x121\n" +
+	"\x06purges\x18\xf8\n" +
+	" \x03(\v2\x18.ashlar.record.v1.ChangeR\x06purges\"\x99\x02\n" +
 	"\n" +
 	"VersionGap\x128\n" +
 	"\x05cause\x18\x01 \x01(\x0e2\".ashlar.record.v1.VersionGap.CauseR\x05cause\x12\x14\n" +
@@ -946,6 +957,7 @@ var file_record_snapshot_proto_goTypes = []any{
 	(*VersionGap)(nil),     // 11: ashlar.record.v1.VersionGap
 	(*pb.Version)(nil),     // 12: ashlar.v1.Version
 	(*Object)(nil),         // 13: ashlar.record.v1.Object
+	(*Change)(nil),         // 14: ashlar.record.v1.Change
 }
 var file_record_snapshot_proto_depIdxs = []int32{
 	4,  // 0: ashlar.record.v1.TrimPast.spans:type_name -> ashlar.record.v1.SpanItem
@@ -965,12 +977,13 @@ var file_record_snapshot_proto_depIdxs = []int32{
 	11, // 14: ashlar.record.v1.Past.lost:type_name -> ashlar.record.v1.VersionGap
 	11, // 15: ashlar.record.v1.Past.lost_if_refuted:type_name -> ashlar.record.v1.VersionGap
 	11, // 16: ashlar.record.v1.VersionsPast.gaps:type_name -> ashlar.record.v1.VersionGap
-	0,  // 17: ashlar.record.v1.VersionGap.cause:type_name -> ashlar.record.v1.VersionGap.Cause
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	14, // 17: ashlar.record.v1.VersionsPast.purges:type_name -> ashlar.record.v1.Change
+	0,  // 18: ashlar.record.v1.VersionGap.cause:type_name -> ashlar.record.v1.VersionGap.Cause
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_record_snapshot_proto_init() }
