@@ -43,6 +43,11 @@ type asked struct {
 	forLocalKey  string
 	// jobSender is the sender of the job whose step the command runs.
 	jobSender *pb.AuditRow
+	// isExpiry is set if lifecycle rules make the changes. sender is the sender's number, once it is known (sender_record.go).
+	isExpiry bool
+	sender   uint64
+	// asOf is what a restore or an undo records in its changes (record.Object).
+	asOf *pb.Version
 }
 
 // owner names the client, to compare it with others: by its key, else its certificate, else its address.

@@ -199,7 +199,7 @@ func CoversOld(bucket, prefix string) bool {
 func (a *applier) readOldSettings(prefix, lower []byte, limit int) (page []named) {
 	a.noteError(scanRowsBetween(a, lower, prefixEnd(prefix), func(key []byte, o *record.Object) bool {
 		_, name := splitObjectKey(key)
-		page = append(page, named{name, o})
+		page = append(page, named{name: name, object: o})
 		return len(page) < limit
 	}))
 	return page
@@ -210,7 +210,7 @@ func (a *applier) readOldSettings(prefix, lower []byte, limit int) (page []named
 func (a *applier) removeOld(bucket string, prefix []byte, limit int) {
 	old := a.readOldSettings(prefix, prefix, limit)
 	if marker := a.findObject(keyMarker(bucket)); marker != nil {
-		old = append(old, named{markerPrefix + bucket, marker})
+		old = append(old, named{name: markerPrefix + bucket, object: marker})
 	}
 	row := &pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_DELETE, Bucket: protocol.GatewayBucket}
 	for _, n := range old {

@@ -55,6 +55,7 @@ var invariants = []struct {
 	{"keys", checkKeys},
 	{"identities", checkIdentities},
 	{"owners", checkOwnerUsage},
+	{"senders", checkSenders},
 	{"holds", checkHolds},
 	{"locks", checkLocks},
 	{"auto settings", checkAutoSettings},

@@ -54,6 +54,7 @@ type world struct {
 	auditSummaries tableRows[*pb.AuditRow]
 	auditBursts    tableRows[*record.AuditBurst]
 	auditSenders   tableRows[*record.AuditSender]
+	senders        tableRows[[]byte]
 	joinTokens     []keyed[*record.JoinToken]
 	revokedKeys    tableRows[[]byte]
 	clientKeys     tableRows[*record.Key]
@@ -118,6 +119,8 @@ func (w *world) decodeRow(key, value []byte) error {
 		return addRow(&w.rowSource, &w.auditSenders, key, value, protocol.HashSize)
 	case tableAuditBursts:
 		return addRow(&w.rowSource, &w.auditBursts, key, value, protocol.HashSize)
+	case tableSenders:
+		addBytes(&w.rowSource, &w.senders, key, value)
 	case tableFindings:
 		return decodeWithKeySize(key, value, 0, &pb.FindingHistory{})
 	case tablePrefixJobs:

@@ -122,6 +122,10 @@ var commands = []command{
 		name: "copy-past", level: 3, body: (*record.Command).GetCopyPast, validate: validateCopyPast, apply: (*applier).copyPast,
 		call: (*pb.CopyPastRequest).GetCall, request: (*request).addCopyPast, rows: func(*pb.CopyPastRequest) int { return 3*fewRows + rowsOfSnapshot },
 	},
+	&kind[pb.CopyPastRequest]{
+		name: "undo", level: senderLevel, body: (*record.Command).GetUndo, validate: validateUndo, apply: (*applier).copyPast,
+		call: (*pb.CopyPastRequest).GetCall, request: (*request).addUndo, rows: func(*pb.CopyPastRequest) int { return 3*fewRows + rowsOfSnapshot },
+	},
 	&kind[pb.BucketForkRequest]{
 		name: "fork-bucket", level: 4, body: (*record.Command).GetForkBucket, validate: validateForkBucket, apply: (*applier).forkBucket,
 		call: (*pb.BucketForkRequest).GetCall, request: (*request).addForkBucket, rows: rowsOfForkBucket,

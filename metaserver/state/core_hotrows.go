@@ -1,7 +1,7 @@
 package state
 
 // hotRows is a table with a cache for the rows that most commands read: those of client sessions, buckets, their usage,
-// feeds and timelines. So a commit finds them without a search in the table's files.
+// feeds, timelines and senders. So a commit finds them without a search in the table's files.
 //
 // The cache is always right, because only the machine writes the table, and it does so
 // through hotRows. The cache has two parts. New rows go to recent. When recent is full, it
@@ -22,7 +22,7 @@ const maxHotRows = 4096
 
 func isHot(key []byte) bool {
 	return key[0] == tableSessions || key[0] == tableBuckets || key[0] == tableUsage || key[0] == tableFeeds || key[0] == tableTimelines ||
-		key[0] == tableOwnerUsage
+		key[0] == tableOwnerUsage || key[0] == tableSenders
 }
 
 // Get implements Reader.

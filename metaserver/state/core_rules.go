@@ -318,6 +318,14 @@ const (
 	CopyOwnsInline
 	// LossLeavesGap: a time is not read from object versions if one of that time was removed, or was put back later.
 	LossLeavesGap
+	// UndoNeedsLink: an undo leaves a name alone, and reports it, if the version that its senders have replaced is gone.
+	UndoNeedsLink
+	// UndoSparesTags: an undo keeps a version of its senders whose tags or ACL somebody else has changed.
+	UndoSparesTags
+	// UndoSkipsUndone: changes that a restore or an undo has taken back do not stop a later undo.
+	UndoSkipsUndone
+	// UndoNoticesChange: an undo that needs several steps for a name begins again if the name has changed in between.
+	UndoNoticesChange
 
 	ruleEnd
 )

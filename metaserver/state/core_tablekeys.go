@@ -14,6 +14,7 @@ import (
 //	'#' purpose byte ...             id: the index of identities (identity_rows.go)
 //	'$' account number               record.Owner
 //	'%' owner                        record.OwnerUsage
+//	'&' kind byte ...                the senders and their index (sender_record.go)
 //	'+' version(12) sequence uint32  pb.AuditRow: a summary of dropped rows (audit_summary.go)
 //	'-' hash                         record.AuditSender
 //	'=' hash                         record.AuditBurst
@@ -80,6 +81,7 @@ const (
 	tableIdentityIndex  = '#'
 	tableOwners         = '$'
 	tableOwnerUsage     = '%'
+	tableSenders        = '&'
 	tableAuditSummaries = '+'
 	tableAuditSenders   = '-'
 	tableAuditBursts    = '='

@@ -37,6 +37,8 @@
 //   - version: bucket versioning, delete markers, and what they tell of a past time.
 //   - trash: deleted objects, undelete, and emptying the trash.
 //   - snapshot: snapshots, their schedules, point-in-time reads and restores.
+//   - sender: who has changed each object.
+//   - undo: the job that takes back the changes of some senders.
 //   - bucket: creating, changing, deleting and adopting buckets.
 //   - website: the snapshot from which a static website is served.
 //   - quota: usage and quotas.
@@ -176,6 +178,7 @@
 //   - keys: the cluster's row counts them, and each has an encrypted secret and valid grants.
 //   - identities: identities and users' access keys refer only to identities of the same tenant. The index and the
 //     counts match the rows.
+//   - senders: they are numbered without gaps, the index finds each, and objects name only senders that exist.
 //   - counters: the counters that apply maintains equal a recount.
 //
 // # Purity

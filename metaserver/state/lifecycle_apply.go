@@ -33,6 +33,7 @@ func rowsOfExpire(q *record.Expire) int { return fewRows + (rowsOfVersionEnd+1)*
 // expire deletes the items that the bucket's rules expire now, and ignores the others. It evaluates each item again,
 // because rules, tags and locks may have changed since the leader's scan.
 func (a *applier) expire(q *record.Expire) *record.Result {
+	a.asked.isExpiry = true
 	out := &record.ExpireResult{Actions: make([]pb.ExpiryAction, len(q.Items))}
 	rules, err := ReadLifecycle(a, q.Bucket)
 	if a.noteError(err); rules != nil && q.Cursor != nil {

@@ -57,8 +57,11 @@ func (a *applier) releaseVersion(v *Stored, ended protocol.Version, why release)
 		lock = v.Lock
 		a.askForDate(v.Bucket)
 	}
-	a.noteRelease(v, why.cause)
+	a.noteRelease(v, ended, why.cause)
 	v.Lock = nil
+	if v.Replaced == nil {
+		a.noteEnder(v.Object)
+	}
 	a.leave(v)
 	if v.DeleteMarker {
 		a.keepMarker(v, ended)

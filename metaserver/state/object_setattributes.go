@@ -51,6 +51,7 @@ func (a *applier) setAttributesAndOwner(q *pb.AttributesRequest, owner *string) 
 	}
 	a.keepAdoption(q.Bucket, bucket)
 	object.AttributesChanged = VersionToPB(a.takeVersion())
+	object.Retagged = addChange(object.Retagged, a.currentChange(q.Bucket))
 	a.replaceAttributes(object, changed)
 	a.publish(pb.FeedKind_FEED_KIND_UPDATE, object, &eventDetails{changed: changesOfAttributes(q.Change, object.Attributes)})
 	a.addAuditRow(&pb.AuditRow{

@@ -110,6 +110,8 @@ type copyStep struct {
 	// replaced, moved and abandoned collect what this job step has done, for the audit log.
 	replaced, moved []*pb.AuditObject
 	abandoned       bool
+	// theirs caches, for an undo, whether it is about the sender with a number.
+	theirs map[uint64]bool
 }
 
 // copyPrefixStep continues a job's unfinished object copies, and then starts on its next objects. The result is marked
@@ -119,6 +121,9 @@ func (a *applier) copyPrefixStep(q *record.CopyPrefixStep) *record.Result {
 	if job := a.admitStep(VersionFromPB(q.Job)); job.GetCopy() != nil {
 		s := &copyStep{applier: a, job: job, redundancy: a.bucketRedundancy(job.Copy.ToBucket), budget: int(q.Count)}
 		a.keepsNullVersions = a.onlyAddsVersions(job)
+		if at := job.Copy.At; job.Copy.Restore != nil && a.level() >= senderLevel && !pointintime.Is(VersionFromPB(at)) {
+			a.asked.asOf = at
+		}
 		out = s.run()
 		a.keepsNullVersions = false
 	}
@@ -140,6 +145,7 @@ func (s *copyStep) run() *record.PrefixStepResult {
 		return &record.PrefixStepResult{Stale: true}
 	}
 	s.job.Copy.Waits = waits
+	s.notePurges()
 	s.takeVersion()
 	if key := keyPrefixJob(VersionFromPB(s.job.Upto)); done {
 		s.endPrefixJob(key, s.job, record.PrefixJob_DONE)
@@ -204,22 +210,32 @@ func (s *copyStep) beginNextObjects() (last bool) {
 			return false
 		}
 		s.job.Cursor = n.name
-		p := pendingCopy{n.name, &record.PendingCopy{Version: n.object.GetVersion()}}
-		switch {
-		case n.object == nil:
-			s.removeNew(n.name)
-		case s.hasReturned(n):
-			s.job.Objects++
-			s.job.Bytes += n.object.Size
-		case s.copyObject(p, n.object):
+		p := pendingCopy{n.name, &record.PendingCopy{}}
+		if s.beginObject(p, n) {
 			s.abandonUpload(p)
-		default:
+		} else {
 			s.job.Copy.Pending++
 			s.store(s.keyOf(p), p.PendingCopy)
 		}
 		s.budget--
 	}
 	return last
+}
+
+func (s *copyStep) beginObject(p pendingCopy, n named) (finished bool) {
+	switch {
+	case s.job.Copy.Undo != nil:
+		return s.undoName(p, n.current)
+	case n.object == nil:
+		s.removeNew(n.name)
+		return true
+	case s.hasReturned(n):
+		s.job.Objects++
+		s.job.Bytes += n.object.Size
+		return true
+	}
+	p.Version = n.object.Version
+	return s.copyObject(p, n.object)
 }
 
 func (s *copyStep) removePending(p pendingCopy) {

@@ -18,6 +18,9 @@ import (
 // continueObject continues an unfinished object copy, provided that the source's version has not changed. If the source
 // was deleted, there is nothing left to copy.
 func (s *copyStep) continueObject(p pendingCopy) (finished bool) {
+	if s.job.Copy.Undo != nil {
+		return s.undoName(p, s.findObject(keyObject(s.job.Bucket, p.name)))
+	}
 	source := s.findCopied(p.name)
 	switch {
 	case source == nil:
@@ -92,6 +95,9 @@ func (s *copyStep) copyObject(p pendingCopy, source *record.Object) (finished bo
 	}
 	if source.InlineKey != nil && !s.m.enforces(CopyOwnsInline) {
 		object.Inline, object.InlineKey = nil, source.InlineKey
+	}
+	if to.Restore != nil { // A later undo still has to report who has changed these attributes.
+		object.Retagged = source.Retagged
 	}
 	if to.Fork != nil {
 		keepDateAndETag(object, source)

@@ -98,6 +98,7 @@ func (a *applier) knowsKey(id string) bool {
 func auditRowOfJob(kind pb.AuditKind, job *record.PrefixJob) *pb.AuditRow {
 	return &pb.AuditRow{
 		Kind: kind, Bucket: job.Bucket, Prefix: job.Prefix, ToBucket: job.Copy.GetToBucket(), ToPrefix: job.Copy.GetToPrefix(), Upto: job.Copy.GetAt(),
+		Undone: job.Copy.GetUndo().GetWho(),
 	}
 }
 
@@ -150,6 +151,8 @@ func (a *applier) mustKeep(job *record.PrefixJob, object *record.Object) bool {
 type named struct {
 	name   string
 	object *record.Object
+	// current is set only if object is of an earlier version, and the name has a current object.
+	current *record.Object
 }
 
 // readNextObjects reads the objects that the job's next step looks at. last reports that no

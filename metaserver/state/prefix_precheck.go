@@ -60,9 +60,16 @@ func CommandOfPrecheck(q *pb.PrefixCheckRequest) *record.Command {
 			Bucket: q.Bucket, Prefix: q.Prefix, ToBucket: q.ToBucket, ToPrefix: q.ToPrefix, Moves: q.Moves,
 		}}}
 	}
-	return &record.Command{Body: &record.Command_CopyPast{CopyPast: &pb.CopyPastRequest{
+	return commandOfPastJob(&pb.CopyPastRequest{
 		Bucket: q.Bucket, Prefix: q.Prefix, At: q.At, ToBucket: q.ToBucket, ToPrefix: q.ToPrefix, Restore: q.Restore,
-	}}}
+	})
+}
+
+func commandOfPastJob(q *pb.CopyPastRequest) *record.Command {
+	if isUndo(q.Restore) {
+		return &record.Command{Body: &record.Command_Undo{Undo: q}}
+	}
+	return &record.Command{Body: &record.Command_CopyPast{CopyPast: q}}
 }
 
 func (c *precheck) checkPage(q *pb.PrefixCheckRequest, budget int) (next *pb.PrefixCheckCursor, err error) {
@@ -118,6 +125,8 @@ func (c *precheck) startOnOverlay(cmd *record.Command) error {
 		begun = c.forkBucket(cmd.GetForkBucket())
 	case cmd.GetCopyPast() != nil:
 		begun = c.copyPast(cmd.GetCopyPast())
+	case cmd.GetUndo() != nil:
+		begun = c.copyPast(cmd.GetUndo())
 	default:
 		begun = c.copyPrefix(cmd.GetCopyPrefix())
 	}
@@ -161,6 +170,13 @@ func (c *precheck) checkName(n named) error {
 func (c *precheck) tryObject(n named) error {
 	to, name := c.job.Copy, c.targetName(n.name)
 	old := c.findObject(keyObject(to.ToBucket, name))
+	if to.Undo != nil {
+		walk, known := &record.UndoWalk{}, false
+		n.object, known = c.chooseUndone(c.openHistory(name, old), walk)
+		if !known || walk.Oldest == nil { // A history that is too long for one page is left to the job.
+			return nil
+		}
+	}
 	if n.object == nil {
 		if old != nil && to.Restore != nil && !to.Restore.KeepsNew {
 			trial := c.newTrial()

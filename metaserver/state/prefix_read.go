@@ -30,6 +30,8 @@ func PrefixJobKind(j *record.PrefixJob) string {
 	switch {
 	case j.Copy == nil:
 		return protocol.JobDelete
+	case j.Copy.Undo != nil:
+		return protocol.JobUndo
 	case j.Copy.Restore != nil:
 		return protocol.JobRestore
 	case j.Copy.Fork != nil:

@@ -170,6 +170,7 @@ func (a *applier) guardLatePart(q *pb.CommitRequest) error {
 // This avoids duplicating the trash and versioning rules that decide what a write keeps or frees.
 func (a *applier) newTrial() *applier {
 	trial := &applier{tx: tx{base: &a.tx}, m: a.m, cluster: &record.Cluster{}, nowUnixMs: a.nowUnixMs, keepsNullVersions: a.keepsNullVersions}
+	trial.asked.sender = 1 // Any number spares it the search for its sender.
 	cluster, err := a.cluster.MarshalVT()
 	a.noteError(cmp.Or(err, trial.cluster.UnmarshalVT(cluster)))
 	trial.cluster.OwnersCounted, trial.cluster.OwnersCursor = false, "" // Nothing reads the overlay's usage of owners.

@@ -241,7 +241,7 @@ func (a *applier) guardPublished(c *record.Command) error {
 func changedBuckets(c *record.Command) (adds, changes []string) {
 	adds = []string{
 		c.GetCommit().GetBucket(), c.GetCreateUpload().GetBucket(), c.GetImport().GetBucket(), c.GetCopyPrefix().GetToBucket(),
-		c.GetCopyPast().GetToBucket(), c.GetCreateSnapshot().GetBucket(),
+		c.GetCopyPast().GetToBucket(), c.GetUndo().GetToBucket(), c.GetCreateSnapshot().GetBucket(),
 	}
 	return adds, []string{
 		c.GetCommit().GetRemoves().GetBucket(), c.GetDelete().GetBucket(), c.GetDeleteVersions().GetBucket(), c.GetUndelete().GetBucket(),

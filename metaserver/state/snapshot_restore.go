@@ -16,6 +16,13 @@ import (
 // the objects that did not exist then.
 
 func validateCopyPast(q *pb.CopyPastRequest) error {
+	if isUndo(q.Restore) {
+		return protocol.Errorf(protocol.InvalidArgument, "a restore cannot be limited to some senders; send an undo instead")
+	}
+	return validatePastJob(q)
+}
+
+func validatePastJob(q *pb.CopyPastRequest) error {
 	if err := cmp.Or(validateCall(q.Call), validateCreatable(q.Bucket), protocol.CheckPrefix(q.Prefix), validatePrefix(q.ToBucket, q.ToPrefix)); err != nil {
 		return err
 	}
@@ -35,17 +42,17 @@ func (f *request) addCopyPast(q *pb.CopyPastRequest) {
 	f.addFlag(q.Restore != nil).addFlag(q.Restore.GetKeepsNew()).addText(q.Restore.GetUndo())
 }
 
-// copyPast starts a point-in-time copy or restore job. A restore takes its undo snapshot in the same log entry, so no
-// write falls between the snapshot and the start of the job.
+// copyPast starts a point-in-time copy, a restore or an undo. A restore takes its undo snapshot in the same log entry, so
+// no write falls between the snapshot and the start of the job.
 func (a *applier) copyPast(q *pb.CopyPastRequest) *record.Result {
-	if err := a.guardSourceMoment(q.Bucket, VersionFromPB(q.At)); err != nil {
+	job, err := a.newPastJob(q)
+	if err != nil {
 		return a.refuseWith(err)
 	}
-	job := newPastJob(q)
 	if q.Restore == nil {
 		return a.beginPrefixJob(job, pb.AuditKind_AUDIT_KIND_PREFIX_COPY)
 	}
-	deleted, err := a.findRestored(q.Bucket, q.At)
+	deleted, err := a.findRestoredBy(job)
 	if err = cmp.Or(err, a.guardNewJob(job), a.guardRestore(job)); err == nil {
 		a.beginReturn(job, deleted) // A bucket that comes back has no snapshots, so nothing can refuse the next one.
 	}
@@ -71,12 +78,28 @@ func (a *applier) guardSourceMoment(bucket string, at protocol.Version) error {
 	return nil
 }
 
-func newPastJob(q *pb.CopyPastRequest) *record.PrefixJob {
+// newPastJob returns the job that q asks for, unless it could not read its sources.
+func (a *applier) newPastJob(q *pb.CopyPastRequest) (*record.PrefixJob, error) {
 	to := &pb.PrefixCopy{ToBucket: q.ToBucket, ToPrefix: q.ToPrefix, At: VersionToPB(VersionFromPB(q.At)), PastBucket: q.Bucket}
 	if q.Restore != nil {
 		to.Restore = &pb.Restore{KeepsNew: q.Restore.KeepsNew, Undo: q.Restore.Undo}
 	}
-	return &record.PrefixJob{Bucket: q.Bucket, Prefix: q.Prefix, Copy: to}
+	job := &record.PrefixJob{Bucket: q.Bucket, Prefix: q.Prefix, Copy: to}
+	if isUndo(q.Restore) {
+		if err := a.makeUndo(job, q.Restore); err != nil {
+			return nil, err
+		}
+	}
+	return job, a.guardSourceMoment(q.Bucket, VersionFromPB(to.At))
+}
+
+// findRestoredBy is findRestored for a new restore. An undo brings no bucket back.
+func (a *applier) findRestoredBy(job *record.PrefixJob) (*record.DeletedBucket, error) {
+	deleted, err := a.findRestored(job.Bucket, job.Copy.At)
+	if deleted != nil && job.Copy.Undo != nil {
+		return nil, protocol.Errorf(protocol.BeyondHorizon, "bucket %s was deleted, which an undo cannot take back; bring it back with `ashlar snapshot restore`", job.Bucket)
+	}
+	return deleted, err
 }
 
 // guardRestore refuses a restore while another job changes the same names. The restore would spare what that job
@@ -132,7 +155,7 @@ func (a *applier) hasLostItsPast(job *record.PrefixJob) bool {
 		row := a.bucketRow(job.Bucket)
 		return row.Shows == nil || VersionFromPB(job.Upto).Less(VersionFromPB(row.Created))
 	}
-	err := a.guardPast(c.PastBucket, VersionFromPB(c.At))
+	err := cmp.Or(a.guardPast(c.PastBucket, VersionFromPB(c.At)), a.guardUndo(job))
 	if err != nil && protocol.KindOf(err) != protocol.BeyondHorizon {
 		a.noteError(err)
 	}
@@ -145,7 +168,7 @@ func (a *applier) readNextPast(job *record.PrefixJob, count int) (page []named, 
 	last, size := true, 0
 	a.noteError(WalkAt(a, job.Copy.PastBucket, job.Prefix, job.Cursor, VersionFromPB(job.Copy.At), func(name string, past, current *record.Object) bool {
 		if last = len(page) < count && size < maxPrefixStepBytes; last {
-			page = append(page, named{name, past})
+			page = append(page, named{name, past, current})
 			size += len(name) + past.SizeVT() + current.SizeVT()
 		}
 		return last

@@ -20,7 +20,7 @@ func trimPastCommand(q *record.TrimPast) *record.Command {
 	return &record.Command{Body: &record.Command_TrimPast{TrimPast: q}}
 }
 
-// pastVerbs are `snapshot NAME at=VERSION`, `unsnapshot NAME`, `restorepast at=VERSION`, and `trimpast after=MS`: what a leader proposes
+// pastVerbs are `snapshot NAME at=VERSION`, `unsnapshot NAME`, `restorepast at=VERSION`, `undo KEY at=VERSION`, and `trimpast after=MS`: what a leader proposes
 // that takes so much time for counted.
 func (s *scenario) pastVerbs() map[string]func(*arguments) *record.Command {
 	return map[string]func(*arguments) *record.Command{
@@ -30,6 +30,9 @@ func (s *scenario) pastVerbs() map[string]func(*arguments) *record.Command {
 		"unsnapshot": func(a *arguments) *record.Command { return deleteSnapshotCommand(parseBucket(a), a.word(0)) },
 		"restorepast": func(a *arguments) *record.Command {
 			return restoreCommand(parseBucket(a), "", s.parseAt(a), &pb.Restore{})
+		},
+		"undo": func(a *arguments) *record.Command {
+			return undoCommand(parseBucket(a), "", s.parseAt(a), keyID(a.word(0)))
 		},
 		"trimpast": func(a *arguments) *record.Command {
 			q, err := state.DueSpans(s.m.table, int64(a.number("after", 0)))

@@ -136,6 +136,10 @@ func (a *applier) putBack(v *Stored) (isCurrent bool) {
 	if v.Imported != nil {
 		v.Imported.AgeMs = 0
 	}
+	v.EndedBy, v.EndedAsOf = 0, nil
+	if newest == nil || FirstVersion(newest.Object).Less(first) {
+		a.noteUndelete(v, newest)
+	}
 	switch {
 	case newest == nil:
 	case FirstVersion(newest.Object).Less(first):

@@ -20,7 +20,7 @@ const rowsOfVersionEnd = 2 + rowsOfEnd + 2
 const rowsOfVersions = 2 * (rowsOfVersionEnd - rowsOfEnd + 1)
 
 // rowsOfVersions returns how many extra rows a command must reserve for versioning, the change feed, the point-in-time
-// history, the tag index and inline content.
+// history, the tag index, inline content and a new sender.
 func (a *applier) rowsOfVersions() (rows int) {
 	if a.cluster.VersioningUsed {
 		rows = rowsOfVersions
@@ -33,6 +33,9 @@ func (a *applier) rowsOfVersions() (rows int) {
 	}
 	if a.level() >= pointintime.Level && a.cluster.VersioningUsed {
 		rows += rowsOfGaps
+	}
+	if a.level() >= senderLevel {
+		rows += rowsOfSender
 	}
 	if a.cluster.Feeds > 0 {
 		rows += rowsOfEvents
@@ -93,6 +96,8 @@ func (a *applier) staysAsVersion(o *record.Object, versioning pb.Versioning) boo
 // beginVersion makes o a new object version or marker, at a new log version.
 func (a *applier) beginVersion(o *record.Object, versioning pb.Versioning) {
 	o.Version, o.First, o.Replaced = VersionToPB(a.takeVersion()), nil, nil
+	o.By, o.AsOf, o.Returned = a.sender(), a.asked.asOf, nil
+	o.EndedBy, o.EndedAsOf = 0, nil
 	o.Versioned = versioning == pb.Versioning_VERSIONING_ENABLED
 	if a.level() >= 3 {
 		o.StoredElapsedMs = a.cluster.ElapsedMs
@@ -110,6 +115,7 @@ func answeredID(o *record.Object, versioning pb.Versioning) string {
 // makeWay prepares a name for next, a new version or delete marker. current is the name's current object, or nil. Unless
 // versioning is enabled, next is the null version, so the old null version is removed.
 func (a *applier) makeWay(bucket, name string, next, current *record.Object, versioning pb.Versioning, cause pb.TrashCause) {
+	next.FollowsObject = current != nil && versioning != pb.Versioning_VERSIONING_OFF && a.level() >= senderLevel
 	if versioning == pb.Versioning_VERSIONING_SUSPENDED {
 		if null := a.findVersion(bucket, name, protocol.NullVersionID); null != nil && null.Area == AreaHistory {
 			a.noteError(a.releaseVersion(null, a.version(), release{cause: cause}))
@@ -132,6 +138,7 @@ func (a *applier) makeWay(bucket, name string, next, current *record.Object, ver
 func (a *applier) makeNoncurrent(v *Stored, successor *record.Object) {
 	a.leave(v)
 	v.Area, v.Replaced = AreaHistory, a.replacedBy(v, successor)
+	a.noteEnder(v.Object)
 	a.enter(v)
 	if a.cluster.Past != nil && !v.DeleteMarker {
 		a.keepShadow(v.Bucket, v.Name, lastSpanOf(v.Object, nil, 0))
@@ -157,6 +164,7 @@ func (a *applier) removeVersion(v *Stored, why release) error {
 	var next *Stored
 	if v.Replaced == nil && a.cluster.VersioningUsed {
 		if next = a.findInHistory(v.Bucket, v.Name, v.Object); next != nil {
+			a.notePromotion(next, v.Object)
 			a.promote(next)
 		}
 	}
@@ -169,6 +177,7 @@ func (a *applier) removeVersion(v *Stored, why release) error {
 // do.
 func (a *applier) promote(v *Stored) {
 	a.leave(v)
+	v.EndedBy, v.EndedAsOf = 0, nil
 	if v.Replaced = nil; !v.DeleteMarker {
 		v.Area = AreaCurrent
 		a.convertReturned(v.Bucket, v.Object)

@@ -100,6 +100,9 @@ func (a *applier) dateVersion(bucket, name string, o *record.Object) {
 		return
 	}
 	date := a.dateChange(bucket)
+	if o.Imported != nil && a.level() >= senderLevel {
+		o.Imported.UnixMs = date
+	}
 	if o.Imported != nil {
 		date = a.dateImport(bucket, name, o, date)
 	}
@@ -129,8 +132,8 @@ func (a *applier) dateImport(bucket, name string, o *record.Object, now int64) i
 	return date
 }
 
-// noteRelease records the gap of a version or delete marker that is about to leave its bucket.
-func (a *applier) noteRelease(v *Stored, why pb.TrashCause) {
+// noteRelease records the gap of a version or delete marker that is about to leave its bucket, and who removes it.
+func (a *applier) noteRelease(v *Stored, removed protocol.Version, why pb.TrashCause) {
 	if !a.recordsGaps(v.Bucket) || v.DeleteMarker && a.findInHistory(v.Bucket, v.Name, v.Object) == nil {
 		return // Without a marker that hides nothing, every answer stays the same.
 	}
@@ -146,6 +149,10 @@ func (a *applier) noteRelease(v *Stored, why pb.TrashCause) {
 		cause = record.VersionGap_EXPIRED
 	}
 	a.noteGap(v.Bucket, cause, dateOf(v.Object), ended)
+	if !v.DeleteMarker && a.level() >= senderLevel {
+		purge := &record.Change{By: a.sender(), Version: VersionToPB(removed), UnixMs: a.dateChange(v.Bucket)}
+		a.changeVersionsPast(v.Bucket, func(p *record.VersionsPast) { p.Purges = addChange(p.Purges, purge) })
+	}
 }
 
 func (a *applier) noteGap(bucket string, cause record.VersionGap_Cause, fromMs, toMs int64) {

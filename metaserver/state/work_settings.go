@@ -113,6 +113,7 @@ func (a *applier) putSettings(q *record.PutSettings) *record.Result {
 	}
 	if a.level() >= 10 && before.FeatureLevel < 10 {
 		a.cluster.GuardsChanged = a.cluster.BucketsChanged // Replicas count as guarded from now on.
+		a.cluster.SendersSince = a.currentMoment()
 	}
 	if wider {
 		a.recomputeLayout(LayoutRedundancy, 0, before.Redundancy)

@@ -1,0 +1,232 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// An undo walks back through the changes of each name. It takes back those of its senders, until it meets one by somebody
+// else, or one from before the restore point. The name gets what that change has left. If there is nothing to take back,
+// the walk goes on to the restore point, only to report whether the senders have changed the name earlier.
+//
+// The change of a restore or an undo says as of which version it has restored the name. The walk skips the changes in
+// between, because they no longer have any effect.
+
+// freeUndoRows is how many rows of a name a walk reads before they count toward the step's budget.
+const freeUndoRows = 4
+
+// undoWalk is one step's part of the walk of a name.
+type undoWalk struct {
+	*record.UndoWalk
+	step    *copyStep
+	history *nameHistory
+}
+
+// nameChange is a change of a name's object, or of its tags or its ACL.
+type nameChange struct {
+	*record.Change
+	// left is the object that the name had afterwards, or nil.
+	left  *record.Object
+	asOf  *pb.Version
+	isTag bool
+}
+
+// chooseUndone continues the walk of a name, and reports whether it has ended. If w.Oldest is then set, the name is to
+// get source, or to be deleted if that is nil. Otherwise it stays as it is.
+func (s *copyStep) chooseUndone(h *nameHistory, w *record.UndoWalk) (source *record.Object, known bool) {
+	walk := undoWalk{w, s, h}
+	if !walk.readRows() {
+		return nil, false
+	}
+	if w.Oldest != nil && w.Source != nil {
+		if source = h.find(VersionFromPB(w.Source)); source == nil {
+			walk.giveUp()
+		}
+	}
+	kept := source
+	if w.Oldest == nil {
+		kept = h.current
+	}
+	isWorse := w.Reason == pb.RestoreStep_VERSION_GONE || w.Reason == pb.RestoreStep_CHANGED_AGAIN
+	if !isWorse && s.mayIncludeTheirs(kept.GetRetagged()) {
+		w.Reason = pb.RestoreStep_ATTRIBUTES
+	}
+	return source, true
+}
+
+func (w undoWalk) readRows() (done bool) {
+	s, free := w.step, 0
+	if w.Row == nil {
+		free = freeUndoRows
+	}
+	for !w.IsDone {
+		if s.budget <= 0 || s.bytes >= maxPrefixStepBytes || s.err != nil {
+			return false
+		}
+		if free--; free < 0 {
+			s.budget--
+		}
+		row := w.history.readBelow(w.Row)
+		if row == nil {
+			w.checkLink(period{})
+			w.IsDone = true
+			break
+		}
+		s.bytes += row.SizeVT()
+		w.Row = VersionToPB(w.history.rowOf(row.Object))
+		for _, p := range w.history.periodsOf(row) {
+			w.visit(p)
+		}
+	}
+	return true
+}
+
+// visit judges the changes of a period, the newest first.
+func (w undoWalk) visit(p period) {
+	w.checkLink(p)
+	if p.object.DeleteMarker {
+		deletesNothing := !p.followsObject && !w.step.isOld(p.begun) && !w.isLater(p.begun)
+		if !deletesNothing {
+			w.visitBeginning(p, nil)
+		}
+		return
+	}
+	ended := VersionFromPB(p.ended.Version)
+	wasDeleted := w.Change == nil || ended.Less(VersionFromPB(w.Change))
+	if !ended.IsZero() && wasDeleted {
+		w.judge(nameChange{Change: p.ended, asOf: p.endedAsOf})
+	}
+	for _, c := range slices.Backward(p.object.Retagged) {
+		at := VersionFromPB(c.Version)
+		isAfterEnd := !ended.IsZero() && ended.Less(at)
+		isObstacle := !w.step.isTheirs(c.By) || w.isLater(c)
+		if VersionFromPB(p.begun.Version).Less(at) && !isAfterEnd && isObstacle && w.step.m.enforces(UndoSparesTags) {
+			w.judge(nameChange{Change: c, left: p.object, isTag: true})
+			break
+		}
+	}
+	w.visitBeginning(p, p.object)
+}
+
+func (w undoWalk) visitBeginning(p period, left *record.Object) {
+	w.judge(nameChange{Change: p.begun, left: left, asOf: p.asOf})
+	w.Change = p.begun.Version
+	w.NeedsObject = p.followsObject && w.history.byVersions
+}
+
+// checkLink notices if the object that the last change has ended is missing, because p is not its period.
+func (w undoWalk) checkLink(p period) {
+	ended := VersionFromPB(p.ended.GetVersion())
+	isLinked := ended == VersionFromPB(w.Change) && !p.object.GetDeleteMarker()
+	isMissing := w.NeedsObject && !isLinked && w.step.m.enforces(UndoNeedsLink)
+	w.NeedsObject = false
+	switch {
+	case w.IsDone || !isMissing || w.isSkipped(ended):
+	case !w.HasChosen:
+		w.giveUp()
+	default:
+		w.SkipTo = nil
+		w.meetOther()
+	}
+}
+
+func (w undoWalk) judge(c nameChange) {
+	isOld := w.step.isOld(c.Change)
+	switch {
+	case w.IsDone:
+	case isOld:
+		w.choose(c.left)
+		w.IsDone = true
+	case w.isSkipped(VersionFromPB(c.Version)):
+	case !w.step.isTheirs(c.By):
+		w.passOther(c)
+	case w.isLater(c.Change):
+		w.Reason, w.IsDone = pb.RestoreStep_CHANGED_AGAIN, true
+	case w.Obstacle != pb.RestoreStep_NONE:
+		w.Reason, w.IsDone = w.Obstacle, true
+	default:
+		w.Oldest = c.Version
+		w.HasChosen, w.Source, w.SkipTo = false, nil, nil
+	}
+}
+
+// passOther goes past a change that is not the senders'.
+func (w undoWalk) passOther(c nameChange) {
+	w.choose(c.left)
+	w.SkipTo = nil
+	switch {
+	case c.isTag && w.Obstacle == pb.RestoreStep_NONE:
+		w.Obstacle = pb.RestoreStep_TAGGED_BY_OTHER
+	case c.isTag:
+	case c.asOf != nil && !w.isLater(c.Change) && w.step.m.enforces(UndoSkipsUndone):
+		w.SkipTo = c.asOf
+	default:
+		w.meetOther()
+	}
+}
+
+// meetOther ends the run of changes that can be taken back.
+func (w undoWalk) meetOther() {
+	w.Obstacle = pb.RestoreStep_CHANGED_BY_OTHER
+	w.IsDone = w.Oldest != nil
+}
+
+// choose makes left, which is in the row that was read last, the source, unless a later change has decided that.
+func (w undoWalk) choose(left *record.Object) {
+	if !w.HasChosen && left != nil {
+		w.Source = w.Row
+	}
+	w.HasChosen = true
+}
+
+func (w undoWalk) giveUp() {
+	w.Oldest, w.Reason, w.IsDone = nil, pb.RestoreStep_VERSION_GONE, true
+}
+
+func (w undoWalk) isSkipped(v protocol.Version) bool {
+	return w.SkipTo != nil && VersionFromPB(w.SkipTo).Less(v)
+}
+
+// isLater reports whether a change was made after the job began.
+func (w undoWalk) isLater(c *record.Change) bool {
+	return VersionFromPB(w.step.job.Upto).Less(VersionFromPB(c.Version))
+}
+
+// isOld reports whether a change was made before the restore point.
+func (s *copyStep) isOld(c *record.Change) bool {
+	at := VersionFromPB(s.job.Copy.At)
+	if t, isDated := pointintime.Parse(at); isDated {
+		return c.GetUnixMs()/1000 < t.Second
+	}
+	return !at.Less(VersionFromPB(c.GetVersion()))
+}
+
+// isTheirs reports whether the undo is about the sender with this number.
+func (s *copyStep) isTheirs(number uint64) bool {
+	is, known := s.theirs[number]
+	if known {
+		return is
+	}
+	sender, err := readSender(s, number)
+	s.noteError(err)
+	for _, who := range s.job.Copy.Undo.Who {
+		is = is || slices.ContainsFunc(sender.GetNames(), func(name *pb.SenderName) bool { return name.Id == who.Id })
+	}
+	if s.theirs == nil {
+		s.theirs = map[uint64]bool{}
+	}
+	s.theirs[number] = is
+	return is
+}
+
+// mayIncludeTheirs reports whether a list that addChange has made may have a change that the undo is about.
+func (s *copyStep) mayIncludeTheirs(changes []*record.Change) bool {
+	return slices.ContainsFunc(changes, func(c *record.Change) bool {
+		mayBeTheirs := c.By == 0 || s.isTheirs(c.By)
+		return mayBeTheirs && !s.isOld(c)
+	})
+}
