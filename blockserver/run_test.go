@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/integration/tier"
@@ -86,6 +87,24 @@ func TestLateDiskIsUsed(t *testing.T) {
 	mustDo(t, os.Rename(second+".away", second))
 	if back := n.awaitDisks(2, 0)[1]; !slices.Equal(back.GetDisk(), missing.GetDisk()) || n.server.Load().Addr() != address {
 		t.Errorf("%s has %v in place of %v", n.server.Load().Addr(), back, missing)
+	}
+}
+
+func TestWipedDiskIsNoticedAndReplaced(t *testing.T) {
+	tier.Need(t, tier.CI)
+	t.Parallel()
+	cfg, second := newTwoDisks(t)
+	cfg.probeEvery = 20 * time.Millisecond
+	n := runNode(t, cfg)
+	defer n.stop()
+	wiped := n.awaitDisks(2, 0)[1].GetDisk()
+	wait.Until(t, "the end of the deletion", func() bool { return os.RemoveAll(second) == nil })
+	n.awaitDisks(1, 1)
+	wait.Until(t, "the node to forget the disk", func() bool {
+		return n.server.Load().ForgetDisk(t.Context(), &pb.ForgetDiskRequest{Disk: wiped, AcceptLoss: true}) == nil
+	})
+	if next := n.awaitDisks(2, 0)[1]; slices.Equal(next.GetDisk(), wiped) || next.GetPath() != second {
+		t.Errorf("the new disk is %v", next)
 	}
 }
 
