@@ -58,7 +58,7 @@ func forgetAtBlockservers(ctx context.Context, a *app.App, q giveup.Request, oth
 		var disk report.Disk
 		err := otherwise
 		for _, socket := range sockets {
-			err = repeatWhileUnavailable(ctx, func() error {
+			err = repeatWhileUnavailable(ctx, reopenTimeout, func() error {
 				return control.Call(ctx, socket, role.PathForget, role.ForgetRequest{Folder: folder, AcceptLoss: q.AcceptLoss}, &disk)
 			})
 			if protocol.KindOf(err) != protocol.NotFound {
