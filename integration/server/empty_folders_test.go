@@ -50,6 +50,52 @@ func TestAMistypedFolderIsNamed(t *testing.T) {
 	}
 }
 
+func TestAMistypedFolderWithTheSameKeyIsRefused(t *testing.T) {
+	tier.Need(t, tier.CI)
+	t.Parallel()
+	m := NewMachine(t, ashlar, nil)
+	declare := func(id string) {
+		m.Env = append(m.Env, "ASHLAR_SERVER_ACCESS_KEY="+id, "ASHLAR_SERVER_SECRET_KEY=the-long-secret-of-"+id)
+	}
+	declare("one")
+	m.Start("storage")
+	m.Stop()
+	// A service manager repeats the start.
+	for range 2 {
+		expect(t, m.Refused("strage"), filepath.Join(m.Dir, "storage"), "mkdir -p "+filepath.Join(m.Dir, "strage"))
+	}
+	must(t, os.Mkdir(filepath.Join(m.Dir, "strage"), 0o700))
+	m.Start("strage")
+	m.Stop()
+	declare("other")
+	m.Start("experiment")
+}
+
+func TestTheOldFolderOfAMovedStoreIsRefused(t *testing.T) {
+	tier.Need(t, tier.CI)
+	t.Parallel()
+	m := NewMachine(t, ashlar, nil)
+	rename := func(from, to string) { must(t, os.Rename(filepath.Join(m.Dir, from), filepath.Join(m.Dir, to))) }
+	m.Start("old")
+	m.Stop()
+	must(t, exec.Command("cp", "-a", filepath.Join(m.Dir, "old"), filepath.Join(m.Dir, "new")).Run())
+	m.Start("new")
+	m.Run("bucket", "create", "later")
+	m.Stop()
+	expect(t, m.Refused("old"), "out of date", filepath.Join(m.Dir, "new"))
+
+	// Neither another name for the old folder nor the absence of the new one makes it current.
+	rename("old", "kept")
+	rename("new", "old")
+	refusal := m.Refused("kept")
+	m.Start("old")
+	expect(t, m.Run("bucket", "list"), "later")
+	m.Stop()
+
+	must(t, os.Remove(regexp.MustCompile(`delete (\S+\.json)`).FindStringSubmatch(refusal)[1]))
+	m.Start("kept")
+}
+
 func TestANewStoreAfterADeletedOneIsWell(t *testing.T) {
 	tier.Need(t, tier.Full)
 	t.Parallel()

@@ -114,3 +114,13 @@ func invalid(source string, err error) error {
 func (s *Setup) HasKey() bool {
 	return slices.ContainsFunc(s.keys, func(k wantedKey) bool { return !k.isRevoked })
 }
+
+// ListKeyIDs returns the ids of the keys that would be the same in any store which s is applied to.
+func (s *Setup) ListKeyIDs() (ids []string) {
+	for _, k := range s.keys {
+		if k.id != "" && !k.isRevoked {
+			ids = append(ids, k.id)
+		}
+	}
+	return ids
+}

@@ -60,6 +60,14 @@ func (s *Start) readRootUser(line CommandLine, v *variables) error {
 	return nil
 }
 
+// ListKeyIDs returns the id of the root user, unless it has the default credentials of a throw-away store.
+func (s *Start) ListKeyIDs() []string {
+	if s.root.isDefault {
+		return nil
+	}
+	return []string{s.root.id}
+}
+
 // refuseForMinIOData returns the error for giving MinIO's data to the default credentials u. MinIO's folders seldom show
 // which credentials it had, so a missing environment file would open them to everybody.
 func (u rootUser) refuseForMinIOData() error {

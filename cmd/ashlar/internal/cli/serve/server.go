@@ -198,6 +198,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	app.LimitMemory(f.gateway.heapTarget)
 	f.cfg.MinIOAccess, f.cfg.NoMinIOAccess = f.gateway.minioAccess, config.IsTurnedOff(cmd, "minio-access")
 	f.gateway.minioRequests = f.minio != nil
+	f.cfg.KeyIDs = setup.ListKeyIDs()
 	f.logMinIO(a, logger)
 	cfg := server.Config{
 		Machine: f.cfg, RootKey: dropDestroyedKey(f.rootKey.WithCredential(a.Env), logger), Gateway: f.gateway.config(logger),
@@ -212,6 +213,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	}
 	if f.minio != nil {
 		f.minio.SetServer(f.describeForMove())
+		cfg.Machine.KeyIDs = append(cfg.Machine.KeyIDs, f.minio.ListKeyIDs()...)
 		cfg.Provisioner, cfg.Gateway.NoIssuedCertificate = f.minio, f.gateway.allowHTTP
 	}
 	return addSteps(f.serveOrBeginAgain(cmd.Context(), a, cfg))

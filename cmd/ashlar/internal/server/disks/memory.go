@@ -51,6 +51,24 @@ func (r Record) remember(dir string) error {
 	return r.write(filepath.Join(dir, r.Machine.String()+".json"), "")
 }
 
+// refuseLeftBehind refuses the original of a disk whose copy the machine has continued with, in another folder. A disk
+// that was only mounted elsewhere has the marker of that start.
+func refuseLeftBehind(known []Folder, memories []Remembered) error {
+	for _, m := range memories {
+		for _, f := range known {
+			last := FindEntry(m.Disks, f.Marker.Disk)
+			if m.Machine != f.Marker.Machine || last == nil || m.Revision <= f.Marker.Revision {
+				continue
+			}
+			if last.Path != f.Path && last.Path != f.Marker.Entry(f.Marker.Disk).Path {
+				return refuse("%s is out of date, because the store has continued with a copy of it in %s; name that folder instead, and mount its disk. "+
+					"If that copy is lost or was only a test, delete %s, and start again without what was written there", f.Path, last.Path, m.File)
+			}
+		}
+	}
+	return nil
+}
+
 func (r Record) write(path, disk string) error {
 	return marker{Format: plainFormat, Disk: disk, Record: r}.save(path)
 }

@@ -47,9 +47,16 @@ func (s *Set) Open(folders []Folder) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	p, err := makePlan(folders, Recall(s.cfg.Memory), s.cfg.Format, s.cfg.Lost)
+	memories := Recall(s.cfg.Memory)
+	p, err := makePlan(folders, memories, s.cfg.Format, s.cfg.Lost)
 	if err != nil {
 		return p, err
+	}
+	if !s.cfg.IsRestore {
+		err = refuseLeftBehind(p.Known, memories)
+		if err != nil {
+			return p, err
+		}
 	}
 	for _, why := range p.skipped {
 		s.log.Warn("a folder is not used", "reason", why)

@@ -33,6 +33,9 @@ func (s *Set) Rewrite(change func(*Record)) error {
 	if err != nil && hasChanged && !durable.IsReadOnly(err) {
 		return err
 	}
+	if err != nil { // No disk has the new revision, so each would look out of date when it is back in its folder.
+		r.Revision = s.Record().Revision
+	}
 	s.keepRecord(r)
 	return nil
 }

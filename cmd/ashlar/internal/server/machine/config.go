@@ -81,6 +81,8 @@ type Config struct {
 	// Memory is a directory outside the data disks for an extra copy of the machine record, which lists the machine's
 	// disks. It may be "".
 	Memory string
+	// KeyIDs are the ids of the access keys that the start declares together with their secrets.
+	KeyIDs []string
 	// Command is the command line that starts this machine. Messages append flags to it when they suggest a command.
 	Command string
 	// Place completes the commands of advice.

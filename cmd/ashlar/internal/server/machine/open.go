@@ -105,7 +105,7 @@ func (m *Machine) checkStart() error {
 		return refuse("other machines know this one as %s, and without --listen they could not reach it; add --listen %s, or --listen %s for this machine only",
 			former, former, ports.Loopback)
 	}
-	if err := cmp.Or(m.checkJoin(), m.refuseRestoreOfRunning(), m.checkRestore()); err != nil {
+	if err := cmp.Or(m.checkJoin(), m.refuseRestoreOfRunning(), m.checkRestore(), m.refuseMistypedFolder()); err != nil {
 		return err
 	}
 	return m.planRecovery()

@@ -63,7 +63,7 @@ func (m *Machine) FindGroup() (group *replica.Status) {
 }
 
 func (c *Config) newStart() monitor.Start {
-	s := monitor.Start{Listen: c.Listen, Advertise: cmp.Or(c.Advertise, c.Listen), BasePort: c.BasePort, Place: c.Place}
+	s := monitor.Start{Listen: c.Listen, Advertise: cmp.Or(c.Advertise, c.Listen), BasePort: c.BasePort, Place: c.Place, KeyIDs: c.KeyIDs}
 	for _, dir := range c.Disks {
 		s.Folders = append(s.Folders, dir.Path)
 	}

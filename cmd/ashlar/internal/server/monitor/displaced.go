@@ -15,8 +15,9 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// A mistyped folder looks like that of a new store. Scripts start new stores too, so that is not refused. Instead, a
-// store that was served at the same address gets a reminder file beside its record, with the id of the new machine.
+// A mistyped folder looks like that of a new store. Scripts start new stores too, so that is refused only if the
+// clients of the old one would not notice (package machine). Otherwise a store that was served at the same address gets
+// a reminder file beside its record, with the id of the new machine.
 
 const (
 	reminderSuffix = ".displaced"

@@ -36,6 +36,8 @@ type Start struct {
 	Advertise string `json:"advertise,omitempty"`
 	BasePort  int    `json:"base_port,omitempty"`
 	Address   string `json:"address,omitempty"`
+	// KeyIDs are the ids of the access keys that the settings of `ashlar server` declare.
+	KeyIDs []string `json:"key_ids,omitempty"`
 	// Endpoints are the client addresses of metaservers in the settings of a single role, and Join the admin addresses.
 	Endpoints []string `json:"endpoints,omitempty"`
 	Join      []string `json:"join,omitempty"`
