@@ -20,7 +20,7 @@ const maxBucketLabels = 3
 func (q *request) mayHaveBucketInHost() bool {
 	host := hostOf(q.http)
 	_, notAddress := netip.ParseAddr(host)
-	isKnown := strings.EqualFold(host, q.gateway.cfg.Domain) || q.gateway.bucketInHost(host) != ""
+	isKnown := strings.EqualFold(host, q.gateway.cfg.Domain) || slices.Contains(q.gateway.cfg.Hosts, host) || q.gateway.bucketInHost(host) != ""
 	return notAddress != nil && !isKnown && strings.Contains(host, ".") && !strings.HasPrefix(host, "s3.")
 }
 

@@ -47,3 +47,28 @@ func testBucketInHost(t *testing.T, w *world) {
 	w.server = w.serve(s3.Config{Domain: "hosted.store.test"})
 	w.has(send(host, "GET", "/?encoding-type=url", ""), "hosted-too")
 }
+
+func TestBucketBeforeAKnownHost(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.server = w.serve(s3.Config{Hosts: []string{"store.test", "inner.store.test"}})
+	for _, bucket := range []string{"photos", "logs", "inner", "gateway"} {
+		w.must(200, "PUT", "/"+bucket, "")
+	}
+	for _, c := range []struct{ host, path, stored string }{
+		{"photos.store.test:7480", "/logs/a", "/photos/logs/a"},
+		{"Photos.Inner.store.test", "/logs/b", "/photos/logs/b"},
+		{"store.test", "/logs/c", "/logs/c"},
+		// No bucket can take the requests for a name of the gateway, whether it knows that name or not.
+		{"inner.store.test", "/logs/d", "/logs/d"},
+		{"gateway.other.test", "/logs/e", "/logs/e"},
+		{"s3.store.test", "/logs/f", "/logs/f"},
+	} {
+		r := w.request("PUT", c.path, c.host)
+		r.Host = c.host
+		sign(r, w.key, time.Now(), "")
+		w.responses(w.send(r), 200, "")
+		w.has(w.must(200, "GET", c.stored, ""), c.host)
+	}
+	w.must(404, "HEAD", "/logs/a", "")
+}

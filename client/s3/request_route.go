@@ -144,6 +144,13 @@ func (g *Gateway) bucketInHost(host string) string {
 			return ""
 		}
 	}
+	if slices.Contains(g.cfg.Hosts, host) {
+		return ""
+	}
+	// Only the form of the name counts. Otherwise whoever creates a bucket could redirect the requests of others.
+	if bucket := cutLongestHost(host, g.cfg.Hosts); bucket != "" && checkOpenBucket(bucket) == nil {
+		return bucket
+	}
 	labels, local := strings.CutSuffix(host, ".localhost")
 	if !local {
 		return ""
@@ -153,6 +160,18 @@ func (g *Gateway) bucketInHost(host string) string {
 		return labels[:max(at-1, 0)]
 	}
 	return labels
+}
+
+// cutLongestHost returns what precedes the longest of the names with which host ends, or "".
+func cutLongestHost(host string, names []string) (shortest string) {
+	for _, name := range names {
+		labels, found := strings.CutSuffix(host, "."+name)
+		isShorter := shortest == "" || len(labels) < len(shortest)
+		if found && isShorter {
+			shortest = labels
+		}
+	}
+	return shortest
 }
 
 // hostOf returns the host name of a request, in lower case and without the port.

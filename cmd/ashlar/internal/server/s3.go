@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
+	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -37,6 +38,27 @@ type GatewayConfig struct {
 	WebsiteListen string
 	// URL is the public URL of S3, and WebsiteURL that of the domain of websites. Both may be "".
 	URL, WebsiteURL string
+}
+
+// listOwnHosts returns the host names that the operator has given to the gateway. It leaves out those with which the
+// names of machines may end: a single label, as in Kubernetes, and the domain of this machine.
+func (c GatewayConfig) listOwnHosts(place gatewayPlace) (hosts []string) {
+	names := append([]string{hostOf(c.URL)}, c.HTTPSHosts...)
+	if c.Certificate != nil {
+		names = append(names, c.Certificate.ListOwnHosts()...)
+	}
+	machine := hostport.Host(place.address)
+	if place.machine != nil {
+		machine = cmp.Or(place.machine.host, machine)
+	}
+	for _, name := range names {
+		name = strings.ToLower(name)
+		isDomain := !strings.Contains(name, ".") || strings.HasSuffix(strings.ToLower(machine), "."+name)
+		if !isDomain && net.ParseIP(name) == nil {
+			hosts = append(hosts, name)
+		}
+	}
+	return hosts
 }
 
 // gatewayPlace says where a gateway listens.
@@ -117,6 +139,7 @@ func openGatewayAt(place gatewayPlace, cfg GatewayConfig) (*Gateway, error) {
 	g.isSeparate = place.isSeparate
 	g.noIssuedCertificate, g.httpsHosts = cfg.NoIssuedCertificate, cfg.HTTPSHosts
 	g.publicURL, g.websiteURL, g.cfg.InProcess = cfg.URL, cfg.WebsiteURL, &gateway.InProcess{}
+	g.cfg.S3.Hosts = cfg.listOwnHosts(place)
 	// With AllowHTTP, or with a gatewayMachine, accept forwarding headers only from trusted proxies. In other
 	// cases, plain HTTP can only come from a proxy on this machine.
 	g.cfg.S3.OnlyTrustedProxies = cfg.AllowHTTP || place.machine != nil

@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,5 +22,13 @@ func TestHostsOfACertificateAreNotDroppedInSilence(t *testing.T) {
 		if hasWarned := strings.Contains(log.String(), "--https-hosts has no effect"); hasWarned != (hosts != nil) {
 			t.Errorf("with the hosts %v, the log is %q", hosts, log.String())
 		}
+	}
+}
+
+func TestOwnHostsOfAGateway(t *testing.T) {
+	cfg := GatewayConfig{URL: "https://s3.example.com:9000", HTTPSHosts: []string{"Files.example.com", "service", "192.0.2.1", "rack.example.com"}}
+	got := cfg.listOwnHosts(gatewayPlace{address: ":7480", machine: &gatewayMachine{host: "one.rack.example.com"}})
+	if want := []string{"s3.example.com", "files.example.com"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

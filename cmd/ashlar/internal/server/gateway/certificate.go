@@ -89,3 +89,15 @@ func (c *Certificate) HostFor(host string) string {
 	}
 	return host
 }
+
+// ListOwnHosts returns the names in the certificate that are those of the gateway. A certificate for NAME and *.NAME is
+// usually that of a whole domain, in which the gateway is some other host. So such a name counts only if it begins with s3.
+func (c *Certificate) ListOwnHosts() []string {
+	c.mu.Lock()
+	names := c.used.Leaf.DNSNames
+	c.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		isDomain := slices.Contains(names, "*."+name) && !strings.HasPrefix(name, "s3.")
+		return isDomain || strings.HasPrefix(name, "*")
+	})
+}

@@ -2,10 +2,12 @@ package gateway
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -71,5 +73,13 @@ func TestCertificate(t *testing.T) {
 		if got := c.HostFor(host); got != want {
 			t.Errorf("a gateway on %s: %s", host, got)
 		}
+	}
+}
+
+func TestACertificateForAWholeDomainNamesNoGateway(t *testing.T) {
+	names := []string{"example.com", "*.example.com", "s3.example.org", "*.s3.example.org", "files.example.net"}
+	c := &Certificate{used: &tls.Certificate{Leaf: &x509.Certificate{DNSNames: names}}}
+	if got, want := c.ListOwnHosts(), []string{"s3.example.org", "files.example.net"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
