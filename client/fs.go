@@ -15,7 +15,8 @@ import (
 // changes.
 //
 // Objects are files with the methods of a Reader that was opened with OnDemand. The Sys of their fs.FileInfo is the
-// Object. A directory exists while a name begins with its path and a slash, and has no date. The root always exists.
+// Object. A directory exists while a name begins with its path and a slash, and has no date. The root exists while the
+// bucket does.
 //
 // Some objects do not fit into a tree:
 //

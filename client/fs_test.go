@@ -32,6 +32,9 @@ func walk(t *testing.T, fsys fs.FS) (paths []string) {
 
 func testFS(t *testing.T, w *world) {
 	fsys := w.c.FS(t.Context(), w.bucket)
+	if _, err := w.c.CreateBucket(t.Context(), w.bucket, client.BucketChange{}); err != nil {
+		t.Fatal(err)
+	}
 	if err := fstest.TestFS(fsys); err != nil {
 		t.Errorf("an empty bucket: %v", err)
 	}

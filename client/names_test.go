@@ -48,7 +48,7 @@ func testNames(t *testing.T, w *world) {
 		{w.bucket, []client.Option{client.WithDelimiter("/"), client.StartAfter("dir/1"), client.WithPageSize(1)}, []string{"dir/", "dir2/", "z"}},
 		{w.bucket, []client.Option{client.StartAfter("dir/2")}, []string{"dir/sub/3", "dir2/4", "z"}},
 		{w.bucket, []client.Option{client.WithLevel(client.Session)}, names},
-		{"nobody", nil, nil},
+		{"nobody", []client.Option{client.AcceptIncomplete()}, nil},
 	} {
 		if got := w.list(tc.bucket, tc.opts...); !slices.Equal(got, tc.want) {
 			t.Errorf("list %q gives %q, want %q", tc.bucket, got, tc.want)
@@ -175,7 +175,7 @@ func testBadInput(t *testing.T, w *world) {
 	if _, err := w.c.Put(t.Context(), w.bucket, "n", failing{broken}); !errors.Is(err, broken) {
 		t.Errorf("a source that never worked: %v", err)
 	}
-	if got := w.list(w.bucket); len(got) != 0 {
+	if got := w.list(w.bucket, client.AcceptIncomplete()); len(got) != 0 {
 		t.Errorf("bad input left %q", got)
 	}
 	if _, err := client.Open(t.Context(), client.Config{}); !errors.Is(err, client.ErrInvalidArgument) {

@@ -212,7 +212,7 @@ func (c copier) testWaitingJob() {
 	for i := range objects {
 		c.checkContent("ledger", fmt.Sprint(i), all[i:], 1)
 	}
-	for e, err := range c.sdk.List(c.ctx, "cache") {
+	for e, err := range c.sdk.List(c.ctx, "cache", client.AcceptIncomplete()) {
 		c.t.Errorf("%s is left, %v", e.Name, err)
 	}
 

@@ -114,8 +114,10 @@ const (
 	ReadOnly Kind = 48
 	// BeyondHorizon: the bucket cannot be read at this version. No snapshot has it, and no trash goes back so far.
 	BeyondHorizon Kind = 49
+	// Incomplete: a fork or a restore has not brought all objects into the bucket, so what is absent there may exist.
+	Incomplete Kind = 50
 
-	kindEnd Kind = 50
+	kindEnd Kind = 51
 )
 
 // kinds maps each kind to its stable name and HTTP status.
@@ -173,6 +175,7 @@ var kinds = [kindEnd]struct {
 	Conflict:           {"conflict", 409},
 	VersionExists:      {"version-exists", 409},
 	BeyondHorizon:      {"beyond-horizon", 410},
+	Incomplete:         {"incomplete", 409},
 }
 
 // String returns the stable name, as in the `kind` of a problem+json body.
@@ -212,6 +215,9 @@ type Error struct {
 	Leader string
 	// Refused lists the refused hashes; only with ClaimsRefused.
 	Refused []Hash
+	// LacksBucket means that the object's bucket does not exist either; only with NotFound. The error then also matches
+	// NoSuchBucket.
+	LacksBucket bool
 	// Cluster is the cluster of the other side, if known; only with WrongCluster. It is
 	// not part of the body, because every response has it in a header.
 	Cluster ID
@@ -259,7 +265,13 @@ func (e *Error) Is(target error) bool {
 		return e.Kind == InvalidArgument
 	}
 	var t *Error
-	return errors.As(target, &t) && t.Kind == e.Kind
+	if !errors.As(target, &t) {
+		return false
+	}
+	if e.LacksBucket && t.Kind == NoSuchBucket {
+		return true
+	}
+	return t.Kind == e.Kind
 }
 
 // KindOf returns the kind of the first Error in err's chain: 0 for nil, Internal if there

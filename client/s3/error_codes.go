@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/minio/movemark"
 	"github.com/ashlar/ashlar/internal/s3/sigv4"
 	"github.com/ashlar/ashlar/protocol"
@@ -145,7 +146,7 @@ func asS3(err error) *sigv4.Error {
 	if errors.As(err, &known) {
 		return known
 	}
-	if movemark.IsRefusal(err) {
+	if movemark.IsRefusal(err) || errors.Is(err, client.ErrIncomplete) {
 		return refuse("ServiceUnavailable", protocol.AsError(err).Detail)
 	}
 	code := codes[protocol.KindOf(err)]

@@ -134,7 +134,7 @@ func (b *bucketImport) recall(ctx context.Context) error {
 		return nil
 	}
 	b.memory.Format = importMemoryFormat
-	for _, err := range b.Client.ListVersions(ctx, b.place.Into, client.WithPageSize(1)) {
+	for _, err := range b.Client.ListVersions(ctx, b.place.Into, client.WithPageSize(1), client.AcceptIncomplete()) {
 		b.memory.Shared = true
 		return err
 	}

@@ -123,7 +123,7 @@ func (b *bucketImport) ownNames(ctx context.Context, prefix, after string) iter.
 			slices.Reverse(done)
 			return len(done) == 0 || yield(done, nil)
 		}
-		for e, err := range b.Client.ListVersions(ctx, b.place.Into, client.WithPrefix(prefix), client.StartAfter(after)) {
+		for e, err := range b.Client.ListVersions(ctx, b.place.Into, client.WithPrefix(prefix), client.StartAfter(after), client.AcceptIncomplete()) {
 			if err == nil && len(ofName) > remote.MaxVersionsOfName {
 				err = protocol.Errorf(protocol.LimitExceeded, "%s has more than %d versions here; delete some",
 					protocol.Quote(ofName[0].Name), remote.MaxVersionsOfName)

@@ -124,7 +124,7 @@ func (s *scene) fill(at *site) {
 
 // versions reads all versions of a bucket, and describes them without their ids.
 func (s *scene) versions(at *site, bucket string, opts ...client.Option) (lines []string) {
-	for v, err := range at.Client().ListVersions(s.Context(), bucket, opts...) {
+	for v, err := range at.Client().ListVersions(s.Context(), bucket, append(opts, client.AcceptIncomplete())...) {
 		s.check(err)
 		if v.DeleteMarker {
 			lines = append(lines, v.Name+" is deleted")

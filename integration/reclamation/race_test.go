@@ -42,7 +42,7 @@ func TestSameContentsComeAndGo(t *testing.T) {
 	racing.Go(func() { s.restartServers(ctx) })
 	racing.Wait()
 	s.withClient(func(ctx context.Context, c *client.Client) {
-		for e, err := range c.List(ctx, "bucket") {
+		for e, err := range c.List(ctx, "bucket", client.AcceptIncomplete()) {
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -24,7 +24,7 @@ type place struct {
 // block has as many as the replication factor.
 func listCountedCopies(ctx context.Context, sdk *client.Client, redundancy int) (map[place]bool, error) {
 	places := map[place]bool{}
-	for e, err := range sdk.List(ctx, bucket) {
+	for e, err := range sdk.List(ctx, bucket, client.AcceptIncomplete()) {
 		if err != nil {
 			return nil, err
 		}
@@ -144,7 +144,7 @@ func deleteAll(ctx context.Context, sdk *client.Client) error {
 		}
 		in := strings.TrimSuffix(b.Prefix, "/")
 		var names []string
-		for e, err := range sdk.List(ctx, in) {
+		for e, err := range sdk.List(ctx, in, client.AcceptIncomplete()) {
 			if err != nil {
 				return err
 			}

@@ -239,7 +239,7 @@ func compareDigests(ctx context.Context, sdk *client.Client, want digests) error
 
 func readDigests(ctx context.Context, sdk *client.Client) (digests, error) {
 	all := digests{}
-	for e, err := range sdk.List(ctx, bucket) {
+	for e, err := range sdk.List(ctx, bucket, client.AcceptIncomplete()) {
 		if err == nil {
 			all[e.Name], err = readDigest(ctx, sdk, e.Name)
 		}

@@ -181,7 +181,7 @@ func seenOf(obj client.Object) *history.Seen {
 }
 
 func (w *worker) list(ctx context.Context, o *history.Operation, opts []client.Option) error {
-	for e, err := range w.sdk.List(ctx, bucket, append(opts, client.WithPrefix(o.Key))...) {
+	for e, err := range w.sdk.List(ctx, bucket, append(opts, client.WithPrefix(o.Key), client.AcceptIncomplete())...) {
 		if err != nil {
 			o.Listed = nil
 			return err

@@ -26,7 +26,7 @@ const maxReading = 16
 // keep, and the hash of the content as it was read.
 func Describe(ctx context.Context, c *client.Client, bucket string) ([]string, error) {
 	var entries []client.VersionEntry
-	for e, err := range c.ListVersions(ctx, bucket) {
+	for e, err := range c.ListVersions(ctx, bucket, client.AcceptIncomplete()) {
 		if err != nil {
 			return nil, err
 		}

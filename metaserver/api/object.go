@@ -49,7 +49,7 @@ func (a *API) lookup(ctx context.Context, q *pb.LookupRequest) (*pb.LookupAnswer
 	if err := checkLookup(q); err != nil {
 		return nil, err
 	}
-	ans, err := read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, deciderOf(ctx).lookUpObject)
+	ans, err := read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, explainingMiss(deciderOf(ctx).lookUpObject))
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,7 @@ func (a *API) list(ctx context.Context, q *pb.ListRequest) (*pb.ListAnswer, erro
 	if q.GetBucket() == "" {
 		return read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, deciderOf(ctx).listBucketNames)
 	}
-	return read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, deciderOf(ctx).listObjects)
+	return read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, notingGap(deciderOf(ctx).listObjects))
 }
 
 // delete deletes objects by name. Each item of the response has an error kind of its own.

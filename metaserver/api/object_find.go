@@ -13,7 +13,7 @@ func (a *API) find(ctx context.Context, q *pb.FindRequest) (*pb.ListAnswer, erro
 	if err := checkList(&pb.ListRequest{Limit: q.GetLimit(), Level: q.GetLevel()}); err != nil {
 		return nil, err
 	}
-	return read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, state.FindObjects)
+	return read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, notingGap(state.FindObjects))
 }
 
 // needsOfFind requires, for a search by tags, permission to read the tags of the whole prefix. If single objects were

@@ -13,7 +13,7 @@ func (a *API) versionList(ctx context.Context, q *pb.VersionListRequest) (*pb.Ve
 	if err := checkList(&pb.ListRequest{Limit: q.GetLimit(), Level: q.GetLevel()}); err != nil {
 		return nil, err
 	}
-	return read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, state.ListVersions)
+	return read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, notingGap(state.ListVersions))
 }
 
 // versionDelete is delete for items that may have version ids.

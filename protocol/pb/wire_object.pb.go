@@ -1286,6 +1286,8 @@ type ListAnswer struct {
 	// Not empty: more follows.
 	Next    string   `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
 	Version *Version `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
+	// Set if the page must not be taken for what the bucket has.
+	Gap *BucketGap `protobuf:"bytes,5,opt,name=gap,proto3" json:"gap,omitempty"`
 	// As in the request. Release 0.9 checks it.
 	At            *Version `protobuf:"bytes,80,opt,name=at,proto3" json:"at,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1350,11 +1352,73 @@ func (x *ListAnswer) GetVersion() *Version {
 	return nil
 }
 
+func (x *ListAnswer) GetGap() *BucketGap {
+	if x != nil {
+		return x.Gap
+	}
+	return nil
+}
+
 func (x *ListAnswer) GetAt() *Version {
 	if x != nil {
 		return x.At
 	}
 	return nil
+}
+
+// BucketGap says why objects may be absent from a bucket although nobody has deleted them.
+type BucketGap struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The bucket does not exist.
+	IsAbsent bool `protobuf:"varint,1,opt,name=is_absent,json=isAbsent,proto3" json:"is_absent,omitempty"`
+	// Otherwise a fork or a restore has not filled it. The text names the job and the next step.
+	Detail        string `protobuf:"bytes,2,opt,name=detail,proto3" json:"detail,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BucketGap) Reset() {
+	*x = BucketGap{}
+	mi := &file_wire_object_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BucketGap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BucketGap) ProtoMessage() {}
+
+func (x *BucketGap) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_object_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BucketGap.ProtoReflect.Descriptor instead.
+func (*BucketGap) Descriptor() ([]byte, []int) {
+	return file_wire_object_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *BucketGap) GetIsAbsent() bool {
+	if x != nil {
+		return x.IsAbsent
+	}
+	return false
+}
+
+func (x *BucketGap) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
 }
 
 // FindRequest asks for the current objects that meet all its conditions. A ListAnswer without
@@ -1383,7 +1447,7 @@ type FindRequest struct {
 
 func (x *FindRequest) Reset() {
 	*x = FindRequest{}
-	mi := &file_wire_object_proto_msgTypes[12]
+	mi := &file_wire_object_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1395,7 +1459,7 @@ func (x *FindRequest) String() string {
 func (*FindRequest) ProtoMessage() {}
 
 func (x *FindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_object_proto_msgTypes[12]
+	mi := &file_wire_object_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1408,7 +1472,7 @@ func (x *FindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
 func (*FindRequest) Descriptor() ([]byte, []int) {
-	return file_wire_object_proto_rawDescGZIP(), []int{12}
+	return file_wire_object_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FindRequest) GetBucket() string {
@@ -1514,7 +1578,7 @@ type VersionListRequest struct {
 
 func (x *VersionListRequest) Reset() {
 	*x = VersionListRequest{}
-	mi := &file_wire_object_proto_msgTypes[13]
+	mi := &file_wire_object_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1526,7 +1590,7 @@ func (x *VersionListRequest) String() string {
 func (*VersionListRequest) ProtoMessage() {}
 
 func (x *VersionListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_object_proto_msgTypes[13]
+	mi := &file_wire_object_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1539,7 +1603,7 @@ func (x *VersionListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionListRequest.ProtoReflect.Descriptor instead.
 func (*VersionListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_object_proto_rawDescGZIP(), []int{13}
+	return file_wire_object_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *VersionListRequest) GetBucket() string {
@@ -1603,16 +1667,18 @@ type VersionListAnswer struct {
 	Versions []*ObjectInfo          `protobuf:"bytes,1,rep,name=versions,proto3" json:"versions,omitempty"`
 	Prefixes []string               `protobuf:"bytes,2,rep,name=prefixes,proto3" json:"prefixes,omitempty"`
 	// Not empty: more follows. next_id names a position, which holds when its version is deleted.
-	Next          string   `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
-	NextId        string   `protobuf:"bytes,5,opt,name=next_id,json=nextId,proto3" json:"next_id,omitempty"`
-	Version       *Version `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
+	Next    string   `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
+	NextId  string   `protobuf:"bytes,5,opt,name=next_id,json=nextId,proto3" json:"next_id,omitempty"`
+	Version *Version `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
+	// As in ListAnswer.
+	Gap           *BucketGap `protobuf:"bytes,6,opt,name=gap,proto3" json:"gap,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VersionListAnswer) Reset() {
 	*x = VersionListAnswer{}
-	mi := &file_wire_object_proto_msgTypes[14]
+	mi := &file_wire_object_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1624,7 +1690,7 @@ func (x *VersionListAnswer) String() string {
 func (*VersionListAnswer) ProtoMessage() {}
 
 func (x *VersionListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_object_proto_msgTypes[14]
+	mi := &file_wire_object_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1637,7 +1703,7 @@ func (x *VersionListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionListAnswer.ProtoReflect.Descriptor instead.
 func (*VersionListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_object_proto_rawDescGZIP(), []int{14}
+	return file_wire_object_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *VersionListAnswer) GetVersions() []*ObjectInfo {
@@ -1675,6 +1741,13 @@ func (x *VersionListAnswer) GetVersion() *Version {
 	return nil
 }
 
+func (x *VersionListAnswer) GetGap() *BucketGap {
+	if x != nil {
+		return x.Gap
+	}
+	return nil
+}
+
 type DeleteRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Call   *Call                  `protobuf:"bytes,1,opt,name=call,proto3" json:"call,omitempty"`
@@ -1691,7 +1764,7 @@ type DeleteRequest struct {
 
 func (x *DeleteRequest) Reset() {
 	*x = DeleteRequest{}
-	mi := &file_wire_object_proto_msgTypes[15]
+	mi := &file_wire_object_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1703,7 +1776,7 @@ func (x *DeleteRequest) String() string {
 func (*DeleteRequest) ProtoMessage() {}
 
 func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_object_proto_msgTypes[15]
+	mi := &file_wire_object_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1716,7 +1789,7 @@ func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRequest) Descriptor() ([]byte, []int) {
-	return file_wire_object_proto_rawDescGZIP(), []int{15}
+	return file_wire_object_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DeleteRequest) GetCall() *Call {
@@ -1766,7 +1839,7 @@ type DeleteItem struct {
 
 func (x *DeleteItem) Reset() {
 	*x = DeleteItem{}
-	mi := &file_wire_object_proto_msgTypes[16]
+	mi := &file_wire_object_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1778,7 +1851,7 @@ func (x *DeleteItem) String() string {
 func (*DeleteItem) ProtoMessage() {}
 
 func (x *DeleteItem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_object_proto_msgTypes[16]
+	mi := &file_wire_object_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1791,7 +1864,7 @@ func (x *DeleteItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteItem.ProtoReflect.Descriptor instead.
 func (*DeleteItem) Descriptor() ([]byte, []int) {
-	return file_wire_object_proto_rawDescGZIP(), []int{16}
+	return file_wire_object_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DeleteItem) GetName() string {
@@ -1832,7 +1905,7 @@ type DeleteAnswer struct {
 
 func (x *DeleteAnswer) Reset() {
 	*x = DeleteAnswer{}
-	mi := &file_wire_object_proto_msgTypes[17]
+	mi := &file_wire_object_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1844,7 +1917,7 @@ func (x *DeleteAnswer) String() string {
 func (*DeleteAnswer) ProtoMessage() {}
 
 func (x *DeleteAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_object_proto_msgTypes[17]
+	mi := &file_wire_object_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1857,7 +1930,7 @@ func (x *DeleteAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAnswer.ProtoReflect.Descriptor instead.
 func (*DeleteAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_object_proto_rawDescGZIP(), []int{17}
+	return file_wire_object_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DeleteAnswer) GetKinds() []uint32 {
@@ -1906,7 +1979,7 @@ type DeletedVersion struct {
 
 func (x *DeletedVersion) Reset() {
 	*x = DeletedVersion{}
-	mi := &file_wire_object_proto_msgTypes[18]
+	mi := &file_wire_object_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1918,7 +1991,7 @@ func (x *DeletedVersion) String() string {
 func (*DeletedVersion) ProtoMessage() {}
 
 func (x *DeletedVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_object_proto_msgTypes[18]
+	mi := &file_wire_object_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1931,7 +2004,7 @@ func (x *DeletedVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedVersion.ProtoReflect.Descriptor instead.
 func (*DeletedVersion) Descriptor() ([]byte, []int) {
-	return file_wire_object_proto_rawDescGZIP(), []int{18}
+	return file_wire_object_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DeletedVersion) GetVersionId() string {
@@ -1964,7 +2037,7 @@ type ContentsRequest struct {
 
 func (x *ContentsRequest) Reset() {
 	*x = ContentsRequest{}
-	mi := &file_wire_object_proto_msgTypes[19]
+	mi := &file_wire_object_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1976,7 +2049,7 @@ func (x *ContentsRequest) String() string {
 func (*ContentsRequest) ProtoMessage() {}
 
 func (x *ContentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_object_proto_msgTypes[19]
+	mi := &file_wire_object_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1989,7 +2062,7 @@ func (x *ContentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentsRequest.ProtoReflect.Descriptor instead.
 func (*ContentsRequest) Descriptor() ([]byte, []int) {
-	return file_wire_object_proto_rawDescGZIP(), []int{19}
+	return file_wire_object_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ContentsRequest) GetBucket() string {
@@ -2032,7 +2105,7 @@ type ContentsAnswer struct {
 
 func (x *ContentsAnswer) Reset() {
 	*x = ContentsAnswer{}
-	mi := &file_wire_object_proto_msgTypes[20]
+	mi := &file_wire_object_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2044,7 +2117,7 @@ func (x *ContentsAnswer) String() string {
 func (*ContentsAnswer) ProtoMessage() {}
 
 func (x *ContentsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_object_proto_msgTypes[20]
+	mi := &file_wire_object_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2057,7 +2130,7 @@ func (x *ContentsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentsAnswer.ProtoReflect.Descriptor instead.
 func (*ContentsAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_object_proto_rawDescGZIP(), []int{20}
+	return file_wire_object_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ContentsAnswer) GetPages() []*ContentPage {
@@ -2090,7 +2163,7 @@ type ContentPage struct {
 
 func (x *ContentPage) Reset() {
 	*x = ContentPage{}
-	mi := &file_wire_object_proto_msgTypes[21]
+	mi := &file_wire_object_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2102,7 +2175,7 @@ func (x *ContentPage) String() string {
 func (*ContentPage) ProtoMessage() {}
 
 func (x *ContentPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_object_proto_msgTypes[21]
+	mi := &file_wire_object_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2115,7 +2188,7 @@ func (x *ContentPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentPage.ProtoReflect.Descriptor instead.
 func (*ContentPage) Descriptor() ([]byte, []int) {
-	return file_wire_object_proto_rawDescGZIP(), []int{21}
+	return file_wire_object_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ContentPage) GetHolder() *Holder {
@@ -2164,7 +2237,7 @@ type FingerprintRequest struct {
 
 func (x *FingerprintRequest) Reset() {
 	*x = FingerprintRequest{}
-	mi := &file_wire_object_proto_msgTypes[22]
+	mi := &file_wire_object_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2176,7 +2249,7 @@ func (x *FingerprintRequest) String() string {
 func (*FingerprintRequest) ProtoMessage() {}
 
 func (x *FingerprintRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_object_proto_msgTypes[22]
+	mi := &file_wire_object_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2189,7 +2262,7 @@ func (x *FingerprintRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FingerprintRequest.ProtoReflect.Descriptor instead.
 func (*FingerprintRequest) Descriptor() ([]byte, []int) {
-	return file_wire_object_proto_rawDescGZIP(), []int{22}
+	return file_wire_object_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *FingerprintRequest) GetBucket() string {
@@ -2241,7 +2314,7 @@ type FingerprintAnswer struct {
 
 func (x *FingerprintAnswer) Reset() {
 	*x = FingerprintAnswer{}
-	mi := &file_wire_object_proto_msgTypes[23]
+	mi := &file_wire_object_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2253,7 +2326,7 @@ func (x *FingerprintAnswer) String() string {
 func (*FingerprintAnswer) ProtoMessage() {}
 
 func (x *FingerprintAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_object_proto_msgTypes[23]
+	mi := &file_wire_object_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2266,7 +2339,7 @@ func (x *FingerprintAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FingerprintAnswer.ProtoReflect.Descriptor instead.
 func (*FingerprintAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_object_proto_rawDescGZIP(), []int{23}
+	return file_wire_object_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *FingerprintAnswer) GetFingerprints() [][]byte {
@@ -2429,14 +2502,18 @@ const file_wire_object_proto_rawDesc = "" +
 	"\x05level\x18\x06 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x123\n" +
 	"\vmin_version\x18\a \x01(\v2\x12.ashlar.v1.VersionR\n" +
 	"minVersion\x12\"\n" +
-	"\x02at\x18P \x01(\v2\x12.ashlar.v1.VersionR\x02at\"\xbf\x01\n" +
+	"\x02at\x18P \x01(\v2\x12.ashlar.v1.VersionR\x02at\"\xe7\x01\n" +
 	"\n" +
 	"ListAnswer\x12/\n" +
 	"\aobjects\x18\x01 \x03(\v2\x15.ashlar.v1.ObjectInfoR\aobjects\x12\x1a\n" +
 	"\bprefixes\x18\x02 \x03(\tR\bprefixes\x12\x12\n" +
 	"\x04next\x18\x03 \x01(\tR\x04next\x12,\n" +
-	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\"\n" +
-	"\x02at\x18P \x01(\v2\x12.ashlar.v1.VersionR\x02at\"\xec\x03\n" +
+	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12&\n" +
+	"\x03gap\x18\x05 \x01(\v2\x14.ashlar.v1.BucketGapR\x03gap\x12\"\n" +
+	"\x02at\x18P \x01(\v2\x12.ashlar.v1.VersionR\x02at\"@\n" +
+	"\tBucketGap\x12\x1b\n" +
+	"\tis_absent\x18\x01 \x01(\bR\bisAbsent\x12\x16\n" +
+	"\x06detail\x18\x02 \x01(\tR\x06detail\"\xec\x03\n" +
 	"\vFindRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x14\n" +
@@ -2464,13 +2541,14 @@ const file_wire_object_proto_rawDesc = "" +
 	"\x05level\x18\x06 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x123\n" +
 	"\vmin_version\x18\a \x01(\v2\x12.ashlar.v1.VersionR\n" +
 	"minVersion\x12\x19\n" +
-	"\bafter_id\x18\b \x01(\tR\aafterId\"\xbd\x01\n" +
+	"\bafter_id\x18\b \x01(\tR\aafterId\"\xe5\x01\n" +
 	"\x11VersionListAnswer\x121\n" +
 	"\bversions\x18\x01 \x03(\v2\x15.ashlar.v1.ObjectInfoR\bversions\x12\x1a\n" +
 	"\bprefixes\x18\x02 \x03(\tR\bprefixes\x12\x12\n" +
 	"\x04next\x18\x03 \x01(\tR\x04next\x12\x17\n" +
 	"\anext_id\x18\x05 \x01(\tR\x06nextId\x12,\n" +
-	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xc9\x01\n" +
+	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12&\n" +
+	"\x03gap\x18\x06 \x01(\v2\x14.ashlar.v1.BucketGapR\x03gap\"\xc9\x01\n" +
 	"\rDeleteRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12+\n" +
@@ -2529,7 +2607,7 @@ func file_wire_object_proto_rawDescGZIP() []byte {
 	return file_wire_object_proto_rawDescData
 }
 
-var file_wire_object_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_wire_object_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_wire_object_proto_goTypes = []any{
 	(*CommitRequest)(nil),      // 0: ashlar.v1.CommitRequest
 	(*BucketCondition)(nil),    // 1: ashlar.v1.BucketCondition
@@ -2543,100 +2621,103 @@ var file_wire_object_proto_goTypes = []any{
 	(*LookupAnswer)(nil),       // 9: ashlar.v1.LookupAnswer
 	(*ListRequest)(nil),        // 10: ashlar.v1.ListRequest
 	(*ListAnswer)(nil),         // 11: ashlar.v1.ListAnswer
-	(*FindRequest)(nil),        // 12: ashlar.v1.FindRequest
-	(*VersionListRequest)(nil), // 13: ashlar.v1.VersionListRequest
-	(*VersionListAnswer)(nil),  // 14: ashlar.v1.VersionListAnswer
-	(*DeleteRequest)(nil),      // 15: ashlar.v1.DeleteRequest
-	(*DeleteItem)(nil),         // 16: ashlar.v1.DeleteItem
-	(*DeleteAnswer)(nil),       // 17: ashlar.v1.DeleteAnswer
-	(*DeletedVersion)(nil),     // 18: ashlar.v1.DeletedVersion
-	(*ContentsRequest)(nil),    // 19: ashlar.v1.ContentsRequest
-	(*ContentsAnswer)(nil),     // 20: ashlar.v1.ContentsAnswer
-	(*ContentPage)(nil),        // 21: ashlar.v1.ContentPage
-	(*FingerprintRequest)(nil), // 22: ashlar.v1.FingerprintRequest
-	(*FingerprintAnswer)(nil),  // 23: ashlar.v1.FingerprintAnswer
-	(*Call)(nil),               // 24: ashlar.v1.Call
-	(*Precondition)(nil),       // 25: ashlar.v1.Precondition
-	(*Meta)(nil),               // 26: ashlar.v1.Meta
-	(*Blocks)(nil),             // 27: ashlar.v1.Blocks
-	(*Claim)(nil),              // 28: ashlar.v1.Claim
-	(*ObjectVersion)(nil),      // 29: ashlar.v1.ObjectVersion
-	(*Labels)(nil),             // 30: ashlar.v1.Labels
-	(*Attributes)(nil),         // 31: ashlar.v1.Attributes
-	(*LockChange)(nil),         // 32: ashlar.v1.LockChange
-	(*Import)(nil),             // 33: ashlar.v1.Import
-	(*BornStripe)(nil),         // 34: ashlar.v1.BornStripe
-	(*Version)(nil),            // 35: ashlar.v1.Version
-	(Level)(0),                 // 36: ashlar.v1.Level
-	(*ObjectLock)(nil),         // 37: ashlar.v1.ObjectLock
-	(*LockRefusal)(nil),        // 38: ashlar.v1.LockRefusal
-	(*Holder)(nil),             // 39: ashlar.v1.Holder
+	(*BucketGap)(nil),          // 12: ashlar.v1.BucketGap
+	(*FindRequest)(nil),        // 13: ashlar.v1.FindRequest
+	(*VersionListRequest)(nil), // 14: ashlar.v1.VersionListRequest
+	(*VersionListAnswer)(nil),  // 15: ashlar.v1.VersionListAnswer
+	(*DeleteRequest)(nil),      // 16: ashlar.v1.DeleteRequest
+	(*DeleteItem)(nil),         // 17: ashlar.v1.DeleteItem
+	(*DeleteAnswer)(nil),       // 18: ashlar.v1.DeleteAnswer
+	(*DeletedVersion)(nil),     // 19: ashlar.v1.DeletedVersion
+	(*ContentsRequest)(nil),    // 20: ashlar.v1.ContentsRequest
+	(*ContentsAnswer)(nil),     // 21: ashlar.v1.ContentsAnswer
+	(*ContentPage)(nil),        // 22: ashlar.v1.ContentPage
+	(*FingerprintRequest)(nil), // 23: ashlar.v1.FingerprintRequest
+	(*FingerprintAnswer)(nil),  // 24: ashlar.v1.FingerprintAnswer
+	(*Call)(nil),               // 25: ashlar.v1.Call
+	(*Precondition)(nil),       // 26: ashlar.v1.Precondition
+	(*Meta)(nil),               // 27: ashlar.v1.Meta
+	(*Blocks)(nil),             // 28: ashlar.v1.Blocks
+	(*Claim)(nil),              // 29: ashlar.v1.Claim
+	(*ObjectVersion)(nil),      // 30: ashlar.v1.ObjectVersion
+	(*Labels)(nil),             // 31: ashlar.v1.Labels
+	(*Attributes)(nil),         // 32: ashlar.v1.Attributes
+	(*LockChange)(nil),         // 33: ashlar.v1.LockChange
+	(*Import)(nil),             // 34: ashlar.v1.Import
+	(*BornStripe)(nil),         // 35: ashlar.v1.BornStripe
+	(*Version)(nil),            // 36: ashlar.v1.Version
+	(Level)(0),                 // 37: ashlar.v1.Level
+	(*ObjectLock)(nil),         // 38: ashlar.v1.ObjectLock
+	(*LockRefusal)(nil),        // 39: ashlar.v1.LockRefusal
+	(*Holder)(nil),             // 40: ashlar.v1.Holder
 }
 var file_wire_object_proto_depIdxs = []int32{
-	24, // 0: ashlar.v1.CommitRequest.call:type_name -> ashlar.v1.Call
-	25, // 1: ashlar.v1.CommitRequest.precondition:type_name -> ashlar.v1.Precondition
-	26, // 2: ashlar.v1.CommitRequest.user_metadata:type_name -> ashlar.v1.Meta
-	27, // 3: ashlar.v1.CommitRequest.blocks:type_name -> ashlar.v1.Blocks
-	28, // 4: ashlar.v1.CommitRequest.claims:type_name -> ashlar.v1.Claim
-	29, // 5: ashlar.v1.CommitRequest.removes:type_name -> ashlar.v1.ObjectVersion
-	30, // 6: ashlar.v1.CommitRequest.labels:type_name -> ashlar.v1.Labels
-	31, // 7: ashlar.v1.CommitRequest.attributes:type_name -> ashlar.v1.Attributes
-	29, // 8: ashlar.v1.CommitRequest.attributes_from:type_name -> ashlar.v1.ObjectVersion
+	25, // 0: ashlar.v1.CommitRequest.call:type_name -> ashlar.v1.Call
+	26, // 1: ashlar.v1.CommitRequest.precondition:type_name -> ashlar.v1.Precondition
+	27, // 2: ashlar.v1.CommitRequest.user_metadata:type_name -> ashlar.v1.Meta
+	28, // 3: ashlar.v1.CommitRequest.blocks:type_name -> ashlar.v1.Blocks
+	29, // 4: ashlar.v1.CommitRequest.claims:type_name -> ashlar.v1.Claim
+	30, // 5: ashlar.v1.CommitRequest.removes:type_name -> ashlar.v1.ObjectVersion
+	31, // 6: ashlar.v1.CommitRequest.labels:type_name -> ashlar.v1.Labels
+	32, // 7: ashlar.v1.CommitRequest.attributes:type_name -> ashlar.v1.Attributes
+	30, // 8: ashlar.v1.CommitRequest.attributes_from:type_name -> ashlar.v1.ObjectVersion
 	1,  // 9: ashlar.v1.CommitRequest.in_bucket:type_name -> ashlar.v1.BucketCondition
-	29, // 10: ashlar.v1.CommitRequest.parts_from:type_name -> ashlar.v1.ObjectVersion
-	32, // 11: ashlar.v1.CommitRequest.lock:type_name -> ashlar.v1.LockChange
-	33, // 12: ashlar.v1.CommitRequest.import:type_name -> ashlar.v1.Import
-	34, // 13: ashlar.v1.CommitRequest.stripes:type_name -> ashlar.v1.BornStripe
-	35, // 14: ashlar.v1.BucketCondition.created:type_name -> ashlar.v1.Version
-	35, // 15: ashlar.v1.CommitAnswer.version:type_name -> ashlar.v1.Version
-	35, // 16: ashlar.v1.CommitAnswer.replaced_version:type_name -> ashlar.v1.Version
-	35, // 17: ashlar.v1.HoldRequest.version:type_name -> ashlar.v1.Version
-	27, // 18: ashlar.v1.HoldRequest.blocks:type_name -> ashlar.v1.Blocks
-	35, // 19: ashlar.v1.HoldRequest.at:type_name -> ashlar.v1.Version
-	35, // 20: ashlar.v1.HoldAnswer.version:type_name -> ashlar.v1.Version
-	36, // 21: ashlar.v1.LookupRequest.level:type_name -> ashlar.v1.Level
-	35, // 22: ashlar.v1.LookupRequest.min_version:type_name -> ashlar.v1.Version
-	35, // 23: ashlar.v1.LookupRequest.if_version:type_name -> ashlar.v1.Version
-	35, // 24: ashlar.v1.LookupRequest.at:type_name -> ashlar.v1.Version
-	35, // 25: ashlar.v1.ObjectInfo.version:type_name -> ashlar.v1.Version
-	26, // 26: ashlar.v1.ObjectInfo.user_metadata:type_name -> ashlar.v1.Meta
-	30, // 27: ashlar.v1.ObjectInfo.labels:type_name -> ashlar.v1.Labels
-	31, // 28: ashlar.v1.ObjectInfo.attributes:type_name -> ashlar.v1.Attributes
-	35, // 29: ashlar.v1.ObjectInfo.first:type_name -> ashlar.v1.Version
-	37, // 30: ashlar.v1.ObjectInfo.lock:type_name -> ashlar.v1.ObjectLock
+	30, // 10: ashlar.v1.CommitRequest.parts_from:type_name -> ashlar.v1.ObjectVersion
+	33, // 11: ashlar.v1.CommitRequest.lock:type_name -> ashlar.v1.LockChange
+	34, // 12: ashlar.v1.CommitRequest.import:type_name -> ashlar.v1.Import
+	35, // 13: ashlar.v1.CommitRequest.stripes:type_name -> ashlar.v1.BornStripe
+	36, // 14: ashlar.v1.BucketCondition.created:type_name -> ashlar.v1.Version
+	36, // 15: ashlar.v1.CommitAnswer.version:type_name -> ashlar.v1.Version
+	36, // 16: ashlar.v1.CommitAnswer.replaced_version:type_name -> ashlar.v1.Version
+	36, // 17: ashlar.v1.HoldRequest.version:type_name -> ashlar.v1.Version
+	28, // 18: ashlar.v1.HoldRequest.blocks:type_name -> ashlar.v1.Blocks
+	36, // 19: ashlar.v1.HoldRequest.at:type_name -> ashlar.v1.Version
+	36, // 20: ashlar.v1.HoldAnswer.version:type_name -> ashlar.v1.Version
+	37, // 21: ashlar.v1.LookupRequest.level:type_name -> ashlar.v1.Level
+	36, // 22: ashlar.v1.LookupRequest.min_version:type_name -> ashlar.v1.Version
+	36, // 23: ashlar.v1.LookupRequest.if_version:type_name -> ashlar.v1.Version
+	36, // 24: ashlar.v1.LookupRequest.at:type_name -> ashlar.v1.Version
+	36, // 25: ashlar.v1.ObjectInfo.version:type_name -> ashlar.v1.Version
+	27, // 26: ashlar.v1.ObjectInfo.user_metadata:type_name -> ashlar.v1.Meta
+	31, // 27: ashlar.v1.ObjectInfo.labels:type_name -> ashlar.v1.Labels
+	32, // 28: ashlar.v1.ObjectInfo.attributes:type_name -> ashlar.v1.Attributes
+	36, // 29: ashlar.v1.ObjectInfo.first:type_name -> ashlar.v1.Version
+	38, // 30: ashlar.v1.ObjectInfo.lock:type_name -> ashlar.v1.ObjectLock
 	7,  // 31: ashlar.v1.LookupAnswer.object:type_name -> ashlar.v1.ObjectInfo
-	27, // 32: ashlar.v1.LookupAnswer.blocks:type_name -> ashlar.v1.Blocks
+	28, // 32: ashlar.v1.LookupAnswer.blocks:type_name -> ashlar.v1.Blocks
 	8,  // 33: ashlar.v1.LookupAnswer.copies:type_name -> ashlar.v1.Copy
-	35, // 34: ashlar.v1.LookupAnswer.version:type_name -> ashlar.v1.Version
-	35, // 35: ashlar.v1.LookupAnswer.at:type_name -> ashlar.v1.Version
-	36, // 36: ashlar.v1.ListRequest.level:type_name -> ashlar.v1.Level
-	35, // 37: ashlar.v1.ListRequest.min_version:type_name -> ashlar.v1.Version
-	35, // 38: ashlar.v1.ListRequest.at:type_name -> ashlar.v1.Version
+	36, // 34: ashlar.v1.LookupAnswer.version:type_name -> ashlar.v1.Version
+	36, // 35: ashlar.v1.LookupAnswer.at:type_name -> ashlar.v1.Version
+	37, // 36: ashlar.v1.ListRequest.level:type_name -> ashlar.v1.Level
+	36, // 37: ashlar.v1.ListRequest.min_version:type_name -> ashlar.v1.Version
+	36, // 38: ashlar.v1.ListRequest.at:type_name -> ashlar.v1.Version
 	7,  // 39: ashlar.v1.ListAnswer.objects:type_name -> ashlar.v1.ObjectInfo
-	35, // 40: ashlar.v1.ListAnswer.version:type_name -> ashlar.v1.Version
-	35, // 41: ashlar.v1.ListAnswer.at:type_name -> ashlar.v1.Version
-	36, // 42: ashlar.v1.FindRequest.level:type_name -> ashlar.v1.Level
-	35, // 43: ashlar.v1.FindRequest.min_version:type_name -> ashlar.v1.Version
-	26, // 44: ashlar.v1.FindRequest.tags:type_name -> ashlar.v1.Meta
-	36, // 45: ashlar.v1.VersionListRequest.level:type_name -> ashlar.v1.Level
-	35, // 46: ashlar.v1.VersionListRequest.min_version:type_name -> ashlar.v1.Version
-	7,  // 47: ashlar.v1.VersionListAnswer.versions:type_name -> ashlar.v1.ObjectInfo
-	35, // 48: ashlar.v1.VersionListAnswer.version:type_name -> ashlar.v1.Version
-	24, // 49: ashlar.v1.DeleteRequest.call:type_name -> ashlar.v1.Call
-	16, // 50: ashlar.v1.DeleteRequest.items:type_name -> ashlar.v1.DeleteItem
-	25, // 51: ashlar.v1.DeleteItem.precondition:type_name -> ashlar.v1.Precondition
-	35, // 52: ashlar.v1.DeleteAnswer.version:type_name -> ashlar.v1.Version
-	18, // 53: ashlar.v1.DeleteAnswer.versions:type_name -> ashlar.v1.DeletedVersion
-	38, // 54: ashlar.v1.DeleteAnswer.locked:type_name -> ashlar.v1.LockRefusal
-	21, // 55: ashlar.v1.ContentsAnswer.pages:type_name -> ashlar.v1.ContentPage
-	39, // 56: ashlar.v1.ContentPage.holder:type_name -> ashlar.v1.Holder
-	9,  // 57: ashlar.v1.ContentPage.content:type_name -> ashlar.v1.LookupAnswer
-	35, // 58: ashlar.v1.FingerprintRequest.at:type_name -> ashlar.v1.Version
-	59, // [59:59] is the sub-list for method output_type
-	59, // [59:59] is the sub-list for method input_type
-	59, // [59:59] is the sub-list for extension type_name
-	59, // [59:59] is the sub-list for extension extendee
-	0,  // [0:59] is the sub-list for field type_name
+	36, // 40: ashlar.v1.ListAnswer.version:type_name -> ashlar.v1.Version
+	12, // 41: ashlar.v1.ListAnswer.gap:type_name -> ashlar.v1.BucketGap
+	36, // 42: ashlar.v1.ListAnswer.at:type_name -> ashlar.v1.Version
+	37, // 43: ashlar.v1.FindRequest.level:type_name -> ashlar.v1.Level
+	36, // 44: ashlar.v1.FindRequest.min_version:type_name -> ashlar.v1.Version
+	27, // 45: ashlar.v1.FindRequest.tags:type_name -> ashlar.v1.Meta
+	37, // 46: ashlar.v1.VersionListRequest.level:type_name -> ashlar.v1.Level
+	36, // 47: ashlar.v1.VersionListRequest.min_version:type_name -> ashlar.v1.Version
+	7,  // 48: ashlar.v1.VersionListAnswer.versions:type_name -> ashlar.v1.ObjectInfo
+	36, // 49: ashlar.v1.VersionListAnswer.version:type_name -> ashlar.v1.Version
+	12, // 50: ashlar.v1.VersionListAnswer.gap:type_name -> ashlar.v1.BucketGap
+	25, // 51: ashlar.v1.DeleteRequest.call:type_name -> ashlar.v1.Call
+	17, // 52: ashlar.v1.DeleteRequest.items:type_name -> ashlar.v1.DeleteItem
+	26, // 53: ashlar.v1.DeleteItem.precondition:type_name -> ashlar.v1.Precondition
+	36, // 54: ashlar.v1.DeleteAnswer.version:type_name -> ashlar.v1.Version
+	19, // 55: ashlar.v1.DeleteAnswer.versions:type_name -> ashlar.v1.DeletedVersion
+	39, // 56: ashlar.v1.DeleteAnswer.locked:type_name -> ashlar.v1.LockRefusal
+	22, // 57: ashlar.v1.ContentsAnswer.pages:type_name -> ashlar.v1.ContentPage
+	40, // 58: ashlar.v1.ContentPage.holder:type_name -> ashlar.v1.Holder
+	9,  // 59: ashlar.v1.ContentPage.content:type_name -> ashlar.v1.LookupAnswer
+	36, // 60: ashlar.v1.FingerprintRequest.at:type_name -> ashlar.v1.Version
+	61, // [61:61] is the sub-list for method output_type
+	61, // [61:61] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_wire_object_proto_init() }
@@ -2649,14 +2730,14 @@ func file_wire_object_proto_init() {
 	file_wire_import_proto_init()
 	file_wire_lock_proto_init()
 	file_wire_stripe_proto_init()
-	file_wire_object_proto_msgTypes[12].OneofWrappers = []any{}
+	file_wire_object_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_object_proto_rawDesc), len(file_wire_object_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   24,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -12,14 +12,15 @@ import (
 
 // problem is the body of every error response (RFC 9457).
 type problem struct {
-	Type      string          `json:"type"`
-	Title     string          `json:"title"`
-	Status    int             `json:"status"`
-	Kind      string          `json:"kind"`
-	Detail    string          `json:"detail,omitempty"`
-	RequestID string          `json:"request_id,omitempty"`
-	Leader    string          `json:"leader,omitempty"`
-	Refused   []protocol.Hash `json:"refused,omitempty"`
+	Type        string          `json:"type"`
+	Title       string          `json:"title"`
+	Status      int             `json:"status"`
+	Kind        string          `json:"kind"`
+	Detail      string          `json:"detail,omitempty"`
+	RequestID   string          `json:"request_id,omitempty"`
+	Leader      string          `json:"leader,omitempty"`
+	Refused     []protocol.Hash `json:"refused,omitempty"`
+	LacksBucket bool            `json:"lacks_bucket,omitempty"`
 }
 
 // problemType is the prefix of the type URI in an error response (RFC 9457). The name of the error kind follows.
@@ -70,14 +71,15 @@ func statusOf(err error, e *protocol.Error) int {
 // writeProblem writes e as the response, in place of anything written before.
 func writeProblem(ctx *fasthttp.RequestCtx, e *protocol.Error, status int, requestID string) {
 	p := problem{
-		Type:      problemType + e.Kind.String(),
-		Title:     e.Kind.String(),
-		Status:    status,
-		Kind:      e.Kind.String(),
-		Detail:    e.Detail,
-		RequestID: requestID,
-		Leader:    e.Leader,
-		Refused:   e.Refused,
+		Type:        problemType + e.Kind.String(),
+		Title:       e.Kind.String(),
+		Status:      status,
+		Kind:        e.Kind.String(),
+		Detail:      e.Detail,
+		RequestID:   requestID,
+		Leader:      e.Leader,
+		Refused:     e.Refused,
+		LacksBucket: e.LacksBucket,
 	}
 	body, err := json.Marshal(p)
 	if err != nil {
@@ -101,7 +103,9 @@ func readProblem(resp *fasthttp.Response) *protocol.Error {
 	body := resp.Body()
 	var p problem
 	if len(body) > 0 && len(body) <= maxProblem && json.Unmarshal(body, &p) == nil && p.Kind != "" {
-		return &protocol.Error{Kind: protocol.ParseKind(p.Kind), Detail: p.Detail, Leader: p.Leader, Refused: p.Refused, RequestID: p.RequestID}
+		return &protocol.Error{
+			Kind: protocol.ParseKind(p.Kind), Detail: p.Detail, Leader: p.Leader, Refused: p.Refused, LacksBucket: p.LacksBucket, RequestID: p.RequestID,
+		}
 	}
 	e := &protocol.Error{RequestID: string(resp.Header.Peek(protocol.HeaderRequest))}
 	if kind := resp.Header.Peek(protocol.HeaderKind); len(kind) > 0 {

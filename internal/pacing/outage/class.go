@@ -72,6 +72,7 @@ var classes = map[protocol.Kind]Class{
 	protocol.NoFeed:             Permanent,
 	protocol.ReadOnly:           Permanent,
 	protocol.BeyondHorizon:      Permanent,
+	protocol.Incomplete:         Permanent,
 }
 
 type marked struct {

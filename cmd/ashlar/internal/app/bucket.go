@@ -17,9 +17,6 @@ func CheckBucketExists(ctx context.Context, c *client.Client, bucket string) err
 	if b, err := c.Bucket(ctx, bucket); err != nil || b.TrashKeep != 0 || b.Redundancy != 0 || b.Code != 0 || b.State > client.BucketAbsent {
 		return err
 	}
-	for _, err := range c.List(ctx, bucket, client.WithPageSize(1)) {
-		return err
-	}
 	// A key that is restricted to some buckets may be denied here, so an error is inconclusive.
 	if b, err := s3.OpenBucket(c, bucket); err == nil {
 		if created, _ := b.IsCreated(ctx); created {

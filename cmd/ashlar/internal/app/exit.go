@@ -82,6 +82,7 @@ var exits = map[protocol.Kind]int{
 	protocol.BucketNotEmpty:     ExitPrecondition,
 	protocol.NotAdopted:         ExitPrecondition,
 	protocol.ReadOnly:           ExitPrecondition,
+	protocol.Incomplete:         ExitPrecondition,
 	protocol.Locked:             ExitPrecondition,
 	protocol.NoObjectLock:       ExitPrecondition,
 	protocol.NoFeed:             ExitPrecondition,

@@ -195,7 +195,7 @@ func (c *cluster) refuseFewerCopies(ctx context.Context, _, next uint32) (string
 		if s3.CheckBucketName(bucket.Key()) != nil { // It is the cluster's own.
 			continue
 		}
-		for _, err := range c.client.List(ctx, bucket.Key(), client.WithPageSize(1)) {
+		for _, err := range c.client.List(ctx, bucket.Key(), client.WithPageSize(1), client.AcceptIncomplete()) {
 			return refusal, err
 		}
 	}

@@ -49,7 +49,7 @@ func (s sdkStore) stat(ctx context.Context, name string) error {
 }
 
 func (s sdkStore) count(ctx context.Context, prefix string) (n int, err error) {
-	for _, err := range s.client.List(ctx, sdkBucket, client.WithPrefix(prefix)) {
+	for _, err := range s.client.List(ctx, sdkBucket, client.WithPrefix(prefix), client.AcceptIncomplete()) {
 		if err != nil {
 			return n, err
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/protocol"
@@ -39,7 +40,7 @@ func (r *run) countNewerObjects(ctx context.Context) error {
 		if name == protocol.GatewayBucket {
 			continue
 		}
-		for e, err := range r.Live.List(ctx, name) {
+		for e, err := range r.Live.List(ctx, name, client.AcceptIncomplete()) {
 			if err != nil {
 				return err
 			}

@@ -66,7 +66,7 @@ func (s *Scan) Run(ctx context.Context, c *client.Client, proceed func(client.Am
 		isDone = proceed(s.total)
 		return isDone
 	})
-	for e, err := range c.List(ctx, s.cfg.Bucket, client.WithPrefix(s.cfg.Prefix), client.StartAfter(s.after), onPage) {
+	for e, err := range c.List(ctx, s.cfg.Bucket, client.WithPrefix(s.cfg.Prefix), client.StartAfter(s.after), onPage, client.AcceptIncomplete()) {
 		if err != nil {
 			return false, err
 		}

@@ -209,7 +209,7 @@ func (s *siteSearch) listBuckets(ctx context.Context) (buckets []string) {
 
 // listVersions falls back to the current objects for a key that may not list versions.
 func (s *siteSearch) listVersions(ctx context.Context, bucket string, yield func(client.Source) bool) bool {
-	for v, err := range s.Site.ListVersions(ctx, bucket) {
+	for v, err := range s.Site.ListVersions(ctx, bucket, client.AcceptIncomplete()) {
 		if !s.succeeded(err) {
 			return s.listAt(ctx, bucket, client.Version{}, client.Version{}, yield)
 		}
@@ -251,7 +251,7 @@ func (s *siteSearch) listSnapshots(ctx context.Context, bucket string, yield fun
 
 // listAt yields the objects that were current at the metadata version at, and are newer than the version after.
 func (s *siteSearch) listAt(ctx context.Context, bucket string, at, after client.Version, yield func(client.Source) bool) bool {
-	for e, err := range s.Site.List(ctx, bucket, client.At(at)) {
+	for e, err := range s.Site.List(ctx, bucket, client.At(at), client.AcceptIncomplete()) {
 		if s.succeeded(err) && !e.Inline && after.Less(e.Version) && !yield(client.Source{Bucket: bucket, Name: e.Name, At: at}) {
 			return false
 		}

@@ -103,7 +103,7 @@ func findWrittenBucket(ctx context.Context, c *client.Client) (string, error) {
 		if b.Name == protocol.GatewayBucket || b.Name == protocol.BackupBucket {
 			continue
 		}
-		for v, err := range c.ListVersions(ctx, b.Name) {
+		for v, err := range c.ListVersions(ctx, b.Name, client.AcceptIncomplete()) {
 			if err != nil || !v.Imported {
 				return b.Name, err
 			}

@@ -161,7 +161,7 @@ func (b *bucket) checkRejoin(ctx context.Context) error {
 	if !b.rejoins() || b.StartOver && b.Overwrite || !b.origin.isKnown || b.origin.isCopyOf(b.Target) {
 		return nil
 	}
-	for _, err := range b.Target.ListVersions(ctx, b.name, client.WithPageSize(1)) {
+	for _, err := range b.Target.ListVersions(ctx, b.name, client.WithPageSize(1), client.AcceptIncomplete()) {
 		return cmp.Or(err, refuse("the source's bucket %s is not a copy of this one, which may have the only copy of its objects; "+
 			"merge the two with `--include %[1]s --start-over`, without --rejoin and --purge; with those and --overwrite, the source's bucket replaces this one", b.name))
 	}

@@ -52,13 +52,7 @@ func (m *mover) visitSource(ctx context.Context, from location.Object, fn func(n
 // that the filter includes and that the caller does not look up. The folder's own marker object is not extra.
 func (m *mover) listTarget(ctx context.Context, to location.Object, extra func(client.Object) error) *listing {
 	prefix := to.Below()
-	l := newListing(func(yield func(client.Entry, error) bool) {
-		for e, err := range m.Client.List(ctx, to.Bucket, client.WithPrefix(prefix)) {
-			if protocol.KindOf(err) == protocol.NotFound || !yield(e, err) {
-				return
-			}
-		}
-	})
+	l := newListing(m.Client.List(ctx, to.Bucket, client.WithPrefix(prefix), client.AcceptIncomplete()))
 	if extra != nil {
 		l.passed = func(o client.Object) error {
 			if o.Name == prefix || !m.Filter.Includes(strings.TrimPrefix(o.Name, prefix)) {

@@ -86,5 +86,5 @@ func (d *download) sourceLacks(ctx context.Context, name string) bool {
 		return errors.Is(d.checkAny(ctx, there), client.ErrNotFound)
 	}
 	_, err := d.Client.Stat(ctx, there.Bucket, there.Key)
-	return errors.Is(err, client.ErrNotFound)
+	return errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.ErrNoSuchBucket)
 }

@@ -123,10 +123,7 @@ func existsInCluster(ctx context.Context, a *app.App, o location.Object) (bool, 
 		return false, err
 	}
 	defer c.Close()
-	for entry, err := range c.List(ctx, o.Bucket, client.WithPrefix(o.Key), client.WithDelimiter("/")) {
-		if protocol.KindOf(err) == protocol.NotFound {
-			return false, nil
-		}
+	for entry, err := range c.List(ctx, o.Bucket, client.WithPrefix(o.Key), client.WithDelimiter("/"), client.AcceptIncomplete()) {
 		if err != nil {
 			return false, err
 		}

@@ -143,6 +143,9 @@ func printFound[E any](
 	var rows [][]string
 	found := bucket == ""
 	for entry, err := range entries {
+		if errors.Is(err, client.ErrNoSuchBucket) && !found {
+			break // It may be an implicit bucket that was emptied.
+		}
 		if err != nil {
 			return err
 		}

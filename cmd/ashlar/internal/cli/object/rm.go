@@ -185,7 +185,7 @@ func (f *rmFlags) removeOne(ctx context.Context, a *app.App, c *client.Client, a
 		return err
 	}
 	if f.allVersions {
-		return removeVersions(ctx, c, o, query.Versions(ctx, c, o.Bucket, o.Key), done, bypassOptions(f.bypass)...)
+		return removeVersions(ctx, c, o, query.Versions(ctx, c, o.Bucket, o.Key, client.AcceptIncomplete()), done, bypassOptions(f.bypass)...)
 	}
 	var due time.Time
 	opts := append(bypassOptions(f.bypass), client.WithTrashDue(&due), client.WithVersionID(f.versionID))

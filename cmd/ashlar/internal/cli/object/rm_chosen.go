@@ -50,7 +50,7 @@ func (f *rmFlags) removeChosenVersions(ctx context.Context, a *app.App, c *clien
 	}
 	versions := func(yield func(client.VersionEntry, error) bool) {
 		defer planMarker()
-		for e, err := range c.ListVersions(ctx, o.Bucket, client.WithPrefix(o.Below())) {
+		for e, err := range c.ListVersions(ctx, o.Bucket, client.WithPrefix(o.Below()), client.AcceptIncomplete()) {
 			listed = true
 			if e.Latest {
 				planMarker()

@@ -27,7 +27,7 @@ func reviewDeletion(r *web.Request) error {
 			it.HoldsMore = time.Now().After(end)
 			return !it.HoldsMore
 		})
-		for e, err := range r.Client.List(r.Context(), s.Bucket, client.WithPrefix(it.Name), inTime) {
+		for e, err := range r.Client.List(r.Context(), s.Bucket, client.WithPrefix(it.Name), inTime, client.AcceptIncomplete()) {
 			if err != nil {
 				return err
 			}

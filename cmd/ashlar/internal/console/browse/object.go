@@ -135,7 +135,7 @@ func readObject(r *web.Request) (v objectView, err error) {
 func (v *objectView) readHistory(r *web.Request) error {
 	size := client.WithPageSize(web.PageRows + 1)
 	versions, more, err := web.TakePage(query.Versions(r.Context(), r.Client, v.Bucket,
-		v.Name, size, client.StartAfterVersion(param(r, "after"), param(r, "after-version"))))
+		v.Name, size, client.AcceptIncomplete(), client.StartAfterVersion(param(r, "after"), param(r, "after-version"))))
 	if err != nil && !isRefusal(err) {
 		return err
 	}

@@ -141,6 +141,7 @@ func (v *objectsView) readRows(r *web.Request) error {
 func (v *objectsView) readEntries(r *web.Request) (entries []client.VersionEntry, more bool, err error) {
 	ctx, after := r.Context(), param(r, "after")
 	opts := []client.Option{client.WithPrefix(v.Prefix + v.Query), client.StartAfter(after), client.WithPageSize(web.PageRows + 1)}
+	opts = append(opts, client.AcceptIncomplete()) // The page itself says that the bucket is missing, or shows its job.
 	switch {
 	case v.Moving != nil:
 		return v.Moving.ListFolder(ctx, v.Prefix+v.Query, after, web.PageRows)

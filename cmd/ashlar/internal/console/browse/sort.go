@@ -89,7 +89,7 @@ func (v *objectsView) readSortedRows(r *web.Request) error {
 	}
 	var folders, objects []*client.Entry
 	for e, err := range r.Client.List(r.Context(), v.Bucket,
-		client.WithPrefix(v.Prefix+v.Query), client.WithDelimiter("/"), client.At(v.Moment.Version)) {
+		client.WithPrefix(v.Prefix+v.Query), client.WithDelimiter("/"), client.At(v.Moment.Version), client.AcceptIncomplete()) {
 		switch {
 		case err != nil:
 			return err

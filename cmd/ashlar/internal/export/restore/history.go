@@ -63,7 +63,7 @@ func (h *history) findNewest(ctx context.Context) error {
 
 // readNewest returns the newest version in the cluster, or nil.
 func (h *history) readNewest(ctx context.Context) (*client.VersionEntry, error) {
-	for v, err := range h.Client.ListVersions(ctx, h.name, client.WithPrefix(h.object), client.WithPageSize(1)) {
+	for v, err := range h.Client.ListVersions(ctx, h.name, client.WithPrefix(h.object), client.WithPageSize(1), client.AcceptIncomplete()) {
 		if err != nil || v.Name != h.object {
 			return nil, err
 		}

@@ -1,0 +1,51 @@
+package api
+
+import (
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// notingGap makes a listing of the present say if its bucket is absent or incomplete. That is no error here, because the
+// target of a copy and a bucket that is to be deleted are listed too.
+func notingGap[Q namesPrefix, A any](list func(state.Reader, Q) (A, error)) func(state.Reader, Q) (A, error) {
+	return func(r state.Reader, q Q) (A, error) {
+		page, err := list(r, q)
+		past, mayBePast := any(q).(namesPast)
+		isPast := mayBePast && past.GetAt() != nil
+		if err != nil || isPast {
+			return page, err
+		}
+		gap, err := state.FindBucketGap(r, q.GetBucket(), q.GetPrefix())
+		switch page := any(page).(type) {
+		case *pb.ListAnswer:
+			page.Gap = gap
+		case *pb.VersionListAnswer:
+			page.Gap = gap
+		}
+		return page, err
+	}
+}
+
+type lookupFunc = func(state.Reader, *pb.LookupRequest) (*pb.LookupAnswer, error)
+
+// explainingMiss makes a lookup that finds no object say if its bucket is absent or incomplete.
+func explainingMiss(lookUp lookupFunc) lookupFunc {
+	return func(r state.Reader, q *pb.LookupRequest) (*pb.LookupAnswer, error) {
+		found, missed := lookUp(r, q)
+		if protocol.KindOf(missed) != protocol.NotFound || q.GetAt() != nil {
+			return found, missed
+		}
+		switch gap, err := state.FindBucketGap(r, q.GetBucket(), q.GetName()); {
+		case err != nil:
+			return nil, err
+		case gap == nil:
+			return nil, missed
+		case gap.GetIsAbsent():
+			// The kind stays, because programs look for an object before the put that creates its bucket.
+			return nil, &protocol.Error{Kind: protocol.NotFound, Detail: protocol.AsError(missed).Detail + ", which does not exist", LacksBucket: true}
+		default:
+			return nil, protocol.Errorf(protocol.Incomplete, "%s", gap.GetDetail())
+		}
+	}
+}
