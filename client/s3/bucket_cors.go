@@ -216,8 +216,7 @@ func (q *request) preflight() error {
 	return nil
 }
 
-// respondToPlainOptions handles an OPTIONS request that is no preflight. MinIO accepts it, and HAProxy sends it as its
-// default health check.
+// respondToPlainOptions handles an OPTIONS request that is no preflight. MinIO accepts it.
 func (q *request) respondToPlainOptions() error {
 	if err := q.findDialect(); err != nil {
 		return err

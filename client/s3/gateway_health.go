@@ -5,21 +5,17 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/ashlar/ashlar/internal/network/mtuprobe"
+	"github.com/ashlar/ashlar/internal/s3/healthcheck"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
 const healthOperation = "CheckHealth"
-
-// Programs that were made for MinIO send unsigned health checks before they begin: `mc ready`, `mc ping` and container
-// probes. So these paths respond as they do in MinIO.
-const healthPrefix = "/minio/health/"
 
 // A health check can ask for more in a header. Repeating the header with another value cancels the check.
 const checkHeader, redundancyCheck = "X-Ashlar-Check", "redundancy"
@@ -28,9 +24,6 @@ const checkHeader, redundancyCheck = "X-Ashlar-Check", "redundancy"
 const writeQuorumHeader, readQuorumHeader, classDefaultsHeader = "X-Minio-Write-Quorum", "X-Minio-Read-Quorum", "X-Minio-Storage-Class-Defaults"
 
 var healthHeaders = []string{writeQuorumHeader, readQuorumHeader, classDefaultsHeader}
-
-// maintenanceQuery asks whether the server may be stopped now.
-const maintenanceQuery = "maintenance=true"
 
 const (
 	// healthTimeout is how long a health check waits for the cluster. Kubernetes waits one second for the check.
@@ -42,14 +35,6 @@ const (
 	// round trips: to the leader, and from there to a majority.
 	slowProbe = 500 * time.Millisecond
 )
-
-// healthChecks has the condition that each path checks. nil means a liveness check: the gateway only has to respond.
-var healthChecks = map[string]func(*pb.ClusterStatus) bool{
-	"live":         nil,
-	"ready":        canRead,
-	"cluster":      canWrite,
-	"cluster/read": canRead,
-}
 
 func canRead(s *pb.ClusterStatus) bool { return s.NotServing == "" }
 
@@ -67,33 +52,23 @@ func canWrite(s *pb.ClusterStatus) bool {
 	return canRead(s) && !isLeaderless && !s.MetaserversFull && takers >= s.Quorum && len(zones) >= int(min(s.QuorumZones, s.Quorum))
 }
 
-// isHealthCheck reports whether the request is a health check. With a signature or another query than MinIO's, it is
-// about an object of the bucket minio.
+// isHealthCheck reports whether the request is a health check, and not one for a bucket that its host names.
 func (q *request) isHealthCheck() bool {
-	r := q.http
-	path, found := strings.CutPrefix(r.URL.Path, healthPrefix)
-	isKnownQuery := r.URL.RawQuery == "" ||
-		strings.HasPrefix(path, "cluster") && (r.URL.RawQuery == maintenanceQuery || r.URL.RawQuery == "maintenance=false")
-	if !found || !isKnownQuery || r.Header.Get("Authorization") != "" || r.Method != http.MethodGet && r.Method != http.MethodHead {
-		return false
-	}
-	_, known := healthChecks[path]
-	bucket, _ := q.gateway.splitPath(r)
-	return known && bucket == "minio"
+	return healthcheck.Of(q.http) != healthcheck.None && q.gateway.bucketInHost(hostOf(q.http)) == ""
 }
 
 func (q *request) checkHealth() error {
 	q.operation = operation{name: healthOperation}
-	path, cfg := strings.TrimPrefix(q.http.URL.Path, healthPrefix), &q.gateway.cfg
+	check, cfg := healthcheck.Of(q.http), &q.gateway.cfg
 	var err error
-	if healthChecks[path] != nil {
-		err = q.checkCluster(path)
+	if check != healthcheck.Live {
+		err = q.checkCluster(check)
 		if err == nil && cfg.CheckRedundancy != nil && slices.Equal(q.http.Header.Values(checkHeader), []string{redundancyCheck}) {
 			err = cfg.CheckRedundancy(q.ctx())
 		}
 	}
 	// As in MinIO, a server that is still starting responds with 503, and every other no is 412.
-	if q.http.URL.RawQuery == maintenanceQuery && q.gateway.client != nil {
+	if healthcheck.AsksToStop(q.http) && q.gateway.client != nil {
 		if err == nil && cfg.CheckMaintenance != nil {
 			err = cfg.CheckMaintenance(q.ctx())
 		}
@@ -107,7 +82,7 @@ func (q *request) checkHealth() error {
 	return err
 }
 
-func (q *request) checkCluster(path string) error {
+func (q *request) checkCluster(check healthcheck.Check) error {
 	if q.gateway.client == nil {
 		return protocol.Errorf(protocol.Unavailable, "the gateway waits for the cluster; `ashlar status` shows why")
 	}
@@ -117,15 +92,17 @@ func (q *request) checkCluster(path string) error {
 	if err != nil {
 		return err
 	}
-	switch h := q.response.Header(); path {
-	case "cluster":
+	isHealthy := canRead(status)
+	switch h := q.response.Header(); check {
+	case healthcheck.Cluster:
+		isHealthy = canWrite(status)
 		h.Set(writeQuorumHeader, strconv.Itoa(int(status.Quorum)))
 		h.Set(classDefaultsHeader, "false")
-	case "cluster/read":
+	case healthcheck.ClusterRead:
 		h.Set(readQuorumHeader, "1")
 		h.Set(classDefaultsHeader, "false")
 	}
-	if !healthChecks[path](status) {
+	if !isHealthy {
 		return refuse("ServiceUnavailable", "the cluster cannot do this now; `ashlar status` shows why")
 	}
 	return q.gateway.selfCheck.findFault(ctx, status, q.gateway.probeNode)

@@ -39,7 +39,10 @@ func testProgramRequests(t *testing.T, w *world) {
 			}
 		}
 	}
-	for _, path := range []string{"/minio/health/cluster?maintenance=other", "/minio/health/other", "/minio/health", "/programs/health/live"} {
+	// Monitors add parameters against caches, and tokens. HAProxy sends OPTIONS.
+	w.responses(w.anonymous("GET", "/minio/health/ready?_=17", "", "Authorization", "Bearer token"), 200, "")
+	w.responses(w.anonymous("OPTIONS", "/", ""), 200, "")
+	for _, path := range []string{"/minio/health/other", "/minio/health", "/programs/health/live"} {
 		if got := w.anonymous("GET", path, ""); got.code() != "AccessDenied" {
 			t.Errorf("%s: %d %s", path, got.status, got.body)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/internal/logging/trace"
 	"github.com/ashlar/ashlar/internal/pacing/ratelimit"
 	"github.com/ashlar/ashlar/internal/s3/sigv4"
+	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
 )
 
 // A connection that is closed while a body arrives is reset. The client, or its proxy, then loses the response too
@@ -102,6 +103,11 @@ func (q *request) prepareDiscard(r *http.Request) bool {
 		return false
 	}
 	q.response.last = true
+	if expectsContinue(r) && q.body.count == 0 {
+		// The client may never send this body. HAProxy ignores Connection: close, and would take the client's next
+		// request for the body. It does close the connection after a response without a length.
+		q.response.endsBy = connlimit.FindHalfCloser(r)
+	}
 	return true
 }
 
@@ -109,6 +115,9 @@ func (q *request) prepareDiscard(r *http.Request) bool {
 func (q *request) discardBody() {
 	control := q.response.control
 	if control.Flush() != nil {
+		return
+	}
+	if half := q.response.endsBy; half != nil && half.CloseWrite() != nil {
 		return
 	}
 	begun, buffer := time.Now(), make([]byte, 32<<10)

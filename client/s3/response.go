@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/internal/logging/load"
 	"github.com/ashlar/ashlar/internal/logging/trace"
 	"github.com/ashlar/ashlar/internal/pacing/ratelimit"
+	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
 )
 
 const (
@@ -64,6 +65,8 @@ type responseWriter struct {
 	// last means that the connection closes after this response. It is tracked separately from the Connection header,
 	// because an error response resets the headers.
 	last bool
+	// endsBy is set if the response has no length, and ends when this connection is closed for writing.
+	endsBy connlimit.HalfCloser
 	// spells means that header names are sent in S3's spelling.
 	spells bool
 	// proof lets the reads before the response share one proof of leadership.
@@ -80,6 +83,10 @@ func (a *responseWriter) WriteHeader(status int) {
 	a.proof.End()
 	if a.last {
 		a.Header().Set("Connection", "close")
+	}
+	if a.endsBy != nil {
+		a.Header().Del("Content-Length")
+		a.Header().Set("Transfer-Encoding", "identity") // net/http then sends no chunks, and not this header.
 	}
 	a.extendDeadline()
 	if a.spells {

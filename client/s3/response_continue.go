@@ -24,6 +24,9 @@ const (
 	maxReadAhead = 16 << 20
 	// maxContinues bounds the interim responses to one request. They last for half an hour.
 	maxContinues = 90
+	// maxProxiedContinues applies behind Caddy, Traefik and Apache, which name the host. With the first one, these are
+	// the five that programs built with Go before 1.24 accept, such as Debian 12's Caddy. HAProxy has no limit.
+	maxProxiedContinues = 4
 	// longWait is the time without a read after which the gateway warns. It is less than half of the five minutes of rclone
 	// and restic, because the last two blocks of a body may each wait after the client has written them.
 	longWait = 2 * time.Minute
@@ -45,10 +48,12 @@ type keptUpload struct {
 	ahead [][]byte
 	end   error
 	// moved means that the connection has carried something since the last check.
-	moved     bool
-	continues int
+	moved bool
+	// continuesLeft is how many more times 100 Continue may be sent.
+	continuesLeft int
 	// waited is the time since the last Read, in whole checks.
-	waited time.Duration
+	waited    time.Duration
+	hasWarned bool
 }
 
 // keepUploading returns the reader to use instead of content. The caller must not touch the response until it has
@@ -60,7 +65,7 @@ func (q *request) keepUploading(content io.Reader) (kept io.Reader, stop func())
 	if isSmall && !isBotocore {
 		return content, func() {}
 	}
-	u := &keptUpload{q: q, isBotocore: isBotocore, source: content, done: make(chan struct{})}
+	u := &keptUpload{q: q, isBotocore: isBotocore, source: content, continuesLeft: countContinues(q.http), done: make(chan struct{})}
 	var watching sync.WaitGroup
 	watching.Add(1)
 	// Most uploads end before the first check, and so need no goroutine.
@@ -82,7 +87,7 @@ func (q *request) keepUploading(content io.Reader) (kept io.Reader, stop func())
 func (u *keptUpload) Read(p []byte) (int, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.waited = 0
+	u.waited, u.hasWarned = 0, false
 	if len(u.ahead) == 0 {
 		return u.readSource(p)
 	}
@@ -137,28 +142,35 @@ func (u *keptUpload) check() {
 func (u *keptUpload) warnOfTimeout() {
 	q, limit, flags := u.q, longWait, "rclone --timeout 1h, or restic --stuck-request-timeout 1h"
 	if u.isBotocore {
-		if u.takesContinue() {
+		if u.continuesLeft > 0 {
 			return
 		}
 		limit, flags = longWaitOfBotocore, "aws --cli-read-timeout 0"
 	}
-	if u.waited != limit {
+	if u.waited < limit || u.hasWarned {
 		return
 	}
+	u.hasWarned = true
 	q.gateway.repeats.Log(q.gateway.cfg.Logger, incident{q.operation.name, flags}, slog.LevelWarn,
 		"an upload waits so long to be stored that its client may time out; if the link between the servers is thin, raise the client's timeout",
 		"request", q.id, "path", clip(q.http.URL.Path), "remote", q.http.RemoteAddr, "waited", u.waited, "example", flags)
 }
 
-// takesContinue reports whether the client has asked for 100 Continue. A proxy that would not pass it on, such as nginx,
-// removes that header.
-func (u *keptUpload) takesContinue() bool {
-	return u.q.http.ProtoAtLeast(1, 1) && expectsContinue(u.q.http)
+// countContinues returns how often 100 Continue may be repeated. A proxy that would not pass it on, such as nginx, removes
+// the header that asks for it.
+func countContinues(r *http.Request) int {
+	switch h := r.Header; {
+	case !r.ProtoAtLeast(1, 1) || !expectsContinue(r):
+		return 0
+	case h["X-Forwarded-Host"] != nil:
+		return maxProxiedContinues
+	}
+	return maxContinues
 }
 
 func (u *keptUpload) sendContinue() {
-	if u.continues < maxContinues && u.takesContinue() {
-		u.continues++
+	if u.continuesLeft > 0 {
+		u.continuesLeft--
 		u.q.response.ResponseWriter.WriteHeader(http.StatusContinue)
 	}
 }

@@ -52,7 +52,8 @@ func TestAWaitingUploadKeepsItsConnectionMoving(t *testing.T) {
 		{"a client that has sent all", boto, expect, 1, 1 << 30, minute, 1, 3, ""},
 		{"behind nginx", cli, "", 3 << 20, 1 << 30, minute, 3 << 20, 0, "--cli-read-timeout"},
 		{"little memory", cli, expect, 8 << 20, readAheadStep, minute, 1 + readAheadStep, 3, ""},
-		{"the limits", cli, expect, 2 * maxReadAhead, 1 << 30, time.Hour + time.Second, 1 + maxReadAhead, maxContinues, ""},
+		{"the limits", cli, expect, 2 * maxReadAhead, 1 << 30, time.Hour + time.Second, 1 + maxReadAhead, maxContinues, "--cli-read-timeout"},
+		{"behind Caddy", cli, expect, 1, 1 << 30, 5 * minute, 1, 4, "--cli-read-timeout"},
 		{"a client in Go", "rclone/v1.60.1", expect, 8 << 20, 1 << 30, minute, 1, 0, ""},
 		{"a long wait of a client in Go", "rclone/v1.60.1", expect, 8 << 20, 1 << 30, 4 * minute, 1, 0, "rclone --timeout"},
 	} {
@@ -66,6 +67,9 @@ func TestAWaitingUploadKeepsItsConnectionMoving(t *testing.T) {
 				g := &Gateway{admission: a, cfg: Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}}
 				q := &request{gateway: g, http: httptest.NewRequest("PUT", "/bucket/name", sender), response: &responseWriter{ResponseWriter: sender}}
 				q.http.Header = http.Header{"User-Agent": {c.agent}, "Expect": {c.expect}}
+				if strings.HasPrefix(c.name, "behind") {
+					q.http.Header.Set("X-Forwarded-Host", "example.com")
+				}
 				kept, stop := q.keepUploading(sender)
 				first := make([]byte, 1)
 				if _, err := kept.Read(first); err != nil {

@@ -1,4 +1,4 @@
-// Package otherstores starts a real MinIO or SeaweedFS on loopback for a test. The programs come from the folders in
+// Package otherstores starts a real MinIO, SeaweedFS or rclone on loopback, and stand-ins for clouds. The programs come from the folders in
 // ASHLAR_S3_CLIENTS, or from PATH.
 package otherstores
 
@@ -36,13 +36,23 @@ func Each(t *testing.T, test func(t *testing.T, endpoint string)) {
 
 // StartMinIO returns the URL of a new server.
 func StartMinIO(t *testing.T) string {
-	address := "127.0.0.1:" + choosePorts(t, 1)[0]
-	start(t, t.TempDir(), "minio", "server", "--quiet", "--address", address, "data")
+	address := "127.0.0.1:" + ChoosePorts(t, 1)[0]
+	Start(t, t.TempDir(), "minio", "server", "--quiet", "--address", address, "data")
+	return awaitBucket(t, "http://"+address)
+}
+
+// StartRclone returns the URL of a new `rclone serve s3`, which ignores the subresources that it does not know.
+func StartRclone(t *testing.T) string {
+	home, address := t.TempDir(), "127.0.0.1:"+ChoosePorts(t, 1)[0]
+	if err := os.Mkdir(filepath.Join(home, "data"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	Start(t, home, "rclone-server", "serve", "s3", "--addr", address, "--auth-key", KeyID+","+Secret, "data")
 	return awaitBucket(t, "http://"+address)
 }
 
 func startSeaweedFS(t *testing.T) string {
-	home, ports := t.TempDir(), choosePorts(t, 8)
+	home, ports := t.TempDir(), ChoosePorts(t, 8)
 	// Without these files, weed reads those in /etc.
 	for name, text := range map[string]string{
 		"s3.json":    fmt.Sprintf(`{"identities":[{"name":"test","credentials":[{"accessKey":%q,"secretKey":%q}],"actions":["Admin"]}]}`, KeyID, Secret),
@@ -60,11 +70,12 @@ func startSeaweedFS(t *testing.T) string {
 	for i, role := range []string{"s3", "master", "volume", "filer"} {
 		args = append(args, "-"+role+".port="+ports[2*i], "-"+role+".port.grpc="+ports[2*i+1])
 	}
-	start(t, home, "weed", args...)
+	Start(t, home, "weed", args...)
 	return awaitBucket(t, "http://127.0.0.1:"+ports[0])
 }
 
-func choosePorts(t *testing.T, count int) (ports []string) {
+// ChoosePorts returns ports that are free on loopback.
+func ChoosePorts(t *testing.T, count int) (ports []string) {
 	for range count {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -79,7 +90,8 @@ func choosePorts(t *testing.T, count int) (ports []string) {
 // FindProgram returns the path of a program such as mc.
 func FindProgram(t *testing.T, name string) string { return miniotest.FindProgram(t, name) }
 
-func start(t *testing.T, home, program string, args ...string) {
+// Start runs a program in the folder home, until the test ends.
+func Start(t *testing.T, home, program string, args ...string) {
 	server := exec.Command(FindProgram(t, program), args...)
 	server.Env = []string{
 		"HOME=" + home, "AWS_EC2_METADATA_DISABLED=true",

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/internal/s3/healthcheck"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -52,9 +52,9 @@ func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}))
 		return
 	}
-	if f.current() == nil && r.URL.Path != "/minio/health/live" {
+	if f.current() == nil && healthcheck.Of(r) != healthcheck.Live {
 		timeout := openTimeout
-		if strings.HasPrefix(r.URL.Path, "/minio/health/") {
+		if healthcheck.Of(r) != healthcheck.None {
 			timeout = readinessTimeout
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), timeout)
@@ -81,8 +81,8 @@ func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func isReadinessCheck(r *http.Request) bool {
-	check, found := strings.CutPrefix(r.URL.Path, "/minio/health/")
-	return found && check != "live" && r.URL.RawQuery == "" && r.Header.Get("Authorization") == "" && !isForWebsite(r)
+	check := healthcheck.Of(r)
+	return check != healthcheck.None && check != healthcheck.Live && !healthcheck.AsksToStop(r) && !isForWebsite(r)
 }
 
 // Refuse responds to a request with err.

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -40,17 +41,21 @@ type running struct {
 // startGateway serves with cfg. wrap may replace the listener.
 func startGateway(t *testing.T, cfg Config, wrap func(net.Listener) net.Listener) *running {
 	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
+	return startGatewayOf(t, cluster.Client(), cfg, wrap)
+}
+
+func startGatewayOf(t *testing.T, c *client.Client, cfg Config, wrap func(net.Listener) net.Listener) *running {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, key := cluster.Client(), NewKey()
+	key := NewKey()
 	g := &running{t: t, address: listener.Addr().String(), client: c, metrics: NewMetrics()}
 	g.signed = s3test.Client{Endpoint: "http://" + g.address, Key: key}
 	if cfg.Limits, err = (Resources{Memory: unlimited, Files: unlimited}).Fit(cfg.Limits); err != nil {
 		t.Fatal(err)
 	}
-	cfg.S3.Logger, cfg.S3.AllowPublic, cfg.S3.Served, cfg.Metrics = slog.New(slog.DiscardHandler), true, g.metrics.Count, g.metrics
+	cfg.S3.Logger, cfg.S3.AllowPublic, cfg.S3.Served, cfg.Metrics = cmp.Or(cfg.S3.Logger, slog.New(slog.DiscardHandler)), true, g.metrics.Count, g.metrics
 	cfg.Connect = func(context.Context) (*client.Client, s3.Keys, error) { return c, key, nil }
 	if wrap != nil {
 		listener = wrap(listener)
