@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"encoding/xml"
 	"fmt"
@@ -40,6 +41,8 @@ type Version struct {
 	stored *miniofolder.Version
 	// isFolder is set for a common prefix.
 	isFolder bool
+	// deleted is when a generation has stopped being live.
+	deleted time.Time
 }
 
 func (v Version) call(method string, query ...string) call {
@@ -54,9 +57,11 @@ func (s *Store) Buckets(ctx context.Context) ([]string, error) {
 	var names, query []string
 	for tokens := map[string]bool{}; ; {
 		var page struct {
-			XMLName           xml.Name `xml:"ListAllMyBucketsResult"`
-			Names             []string `xml:"Buckets>Bucket>Name"`
-			ContinuationToken string
+			XMLName xml.Name `xml:"ListAllMyBucketsResult"`
+			Names   []string `xml:"Buckets>Bucket>Name"`
+			// S3 continues with ContinuationToken. Cloudflare R2 repeats the request's token there, and has the other two.
+			ContinuationToken, NextContinuationToken string
+			IsTruncated                              *bool
 		}
 		text, _, err := s.fetch(ctx, call{query: query})
 		if err != nil {
@@ -65,14 +70,19 @@ func (s *Store) Buckets(ctx context.Context) ([]string, error) {
 		if err := xml.Unmarshal(text, &page); err != nil {
 			return nil, fmt.Errorf("the source does not respond as S3 does; is this the port of its web console? %w", err)
 		}
-		if names = append(names, page.Names...); page.ContinuationToken == "" {
+		names = append(names, page.Names...)
+		next, isTruncated := page.ContinuationToken, page.ContinuationToken != ""
+		if page.IsTruncated != nil {
+			next, isTruncated = cmp.Or(page.NextContinuationToken, next), *page.IsTruncated
+		}
+		if !isTruncated {
 			slices.Sort(names)
 			return slices.Compact(names), nil
 		}
-		if tokens[page.ContinuationToken] || len(tokens) == maxIdlePages {
+		if next == "" || tokens[next] || len(tokens) == maxIdlePages {
 			return nil, fmt.Errorf("the source's list of buckets does not continue after %d names", len(names))
 		}
-		query, tokens[page.ContinuationToken] = []string{"continuation-token", page.ContinuationToken}, true
+		query, tokens[next] = []string{"continuation-token", next}, true
 	}
 }
 

@@ -24,6 +24,10 @@ var withChecksums = []string{"X-Amz-Checksum-Mode", "ENABLED"}
 
 // Has asks whether the store has a version or a delete marker.
 func (s *Store) Has(ctx context.Context, v Version) (bool, error) {
+	if s.hasGenerations.Load() && strings.HasPrefix(v.ID, madeMarkerPrefix) {
+		_, isLive, err := s.Current(ctx, v.Bucket, v.Name)
+		return err == nil && !isLive, err
+	}
 	_, _, err := s.fetch(ctx, v.call(http.MethodHead))
 	switch StatusOf(err) {
 	case http.StatusNotFound:
@@ -46,6 +50,9 @@ func (s *Store) Current(ctx context.Context, bucket, name string) (v Version, fo
 	}
 	v.Mtime = h.Get(mtimeHeader)
 	v.ID, v.ETag = h.Get("X-Amz-Version-Id"), etagIn(h)
+	if s.hasGenerations.Load() {
+		v.ID = h.Get("X-Goog-Generation")
+	}
 	v.Size, _ = strconv.ParseInt(h.Get("Content-Length"), 10, 64) // Open refuses a wrong size.
 	v.Modified, _ = http.ParseTime(h.Get("Last-Modified"))        // The caller sees a zero date.
 	return v, true, nil

@@ -22,18 +22,22 @@ type page struct {
 	XMLName                                                        xml.Name
 	EncodingType, NextContinuationToken, NextKeyMarker, NextMarker string
 	NextVersionID                                                  string `xml:"NextVersionIdMarker"`
+	NextGenerationMarker                                           string
 	IsTruncated                                                    bool
 	// Elements keeps versions and delete markers in the order of the document. It has other elements too.
 	Elements []struct {
 		XMLName                         xml.Name
 		Key, Prefix, ETag, LastModified string
 		ID                              string `xml:"VersionId"`
+		Generation, DeletedTime         string
 		Size                            int64
 		IsLatest                        bool
 		listedMetadata
 	} `xml:",any"`
 	// lines are the listing's entries, in the order of the XML document.
 	lines []Version
+	// hasGenerations means that it lists versions in the form of Google Cloud Storage.
+	hasGenerations bool
 }
 
 // parsePage parses one page of a listing, without URL-decoding the object names.
@@ -43,9 +47,15 @@ func parsePage(text []byte, bucket string, versions bool) (*page, error) {
 		return nil, fmt.Errorf("the store's listing is not XML: %w", err)
 	}
 	// Any other document must not be mistaken for an empty bucket.
-	if root := p.XMLName.Local; versions && root != "ListVersionsResult" || !versions && root != "ListBucketResult" {
-		return nil, fmt.Errorf("the store sends %s in place of a listing", protocol.Quote(root))
+	p.hasGenerations = versions && p.XMLName == xml.Name{Space: googleNamespace, Local: "ListBucketResult"}
+	wanted := "ListBucketResult"
+	if versions && !p.hasGenerations {
+		wanted = "ListVersionsResult"
 	}
+	if p.XMLName.Local != wanted {
+		return nil, fmt.Errorf("the store sends %s in place of a listing", protocol.Quote(p.XMLName.Local))
+	}
+	p.NextVersionID = cmp.Or(p.NextVersionID, p.NextGenerationMarker)
 	for _, e := range p.Elements {
 		v := Version{Bucket: bucket, Name: e.Key, ETag: strings.Trim(e.ETag, `"`), Size: e.Size, Latest: e.IsLatest || !versions}
 		var badDate error
@@ -59,7 +69,13 @@ func parsePage(text []byte, bucket string, versions bool) (*page, error) {
 		default:
 			continue
 		}
-		if versions {
+		switch {
+		case p.hasGenerations && (e.XMLName.Local != "Version" || e.Generation == ""):
+			return nil, fmt.Errorf("the store has versioning, but lists only the current objects in place of all versions")
+		case p.hasGenerations:
+			v.ID = e.Generation
+			v.deleted, _ = time.Parse(time.RFC3339, e.DeletedTime) // A live generation has none.
+		case versions:
 			v.ID = cmp.Or(e.ID, protocol.NullVersionID)
 		}
 		if badDate != nil || v.Name == "" || v.Size < 0 {

@@ -55,8 +55,12 @@ func (p pager) names(ctx context.Context) iter.Seq2[[]Version, error] {
 			if idle++; p.hasNews(current) {
 				idle = 0
 			}
+			order := oldestFirst
+			if current.hasGenerations {
+				order = orderGenerations
+			}
 			for _, lines := range p.take(current) {
-				if strings.HasPrefix(lines[0].Name, p.Prefix) && !yield(oldestFirst(lines), nil) {
+				if strings.HasPrefix(lines[0].Name, p.Prefix) && !yield(order(lines), nil) {
 					return
 				}
 			}
@@ -102,6 +106,9 @@ func (p *pager) fetchPage(ctx context.Context, query []string) (*page, error) {
 	got, err := parsePage(text, p.Bucket, p.Versions)
 	if err != nil {
 		return nil, err
+	}
+	if got.hasGenerations {
+		p.store.hasGenerations.Store(true)
 	}
 	return got, p.decoder.decodePage(ctx, p.store, got)
 }

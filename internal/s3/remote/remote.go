@@ -17,6 +17,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -52,6 +53,8 @@ type Config struct {
 	Backoff time.Duration
 	// Role is the word for the store in errors and flags. The default is "source".
 	Role string
+	// SigningDate, unless it is nil, gives each request its date. Its error ends the request.
+	SigningDate func(context.Context) (time.Time, error)
 }
 
 // Store is a read-only client of another S3 store. It is safe for concurrent use.
@@ -62,6 +65,10 @@ type Store struct {
 	isMinIO  atomic.Bool
 	date     atomic.Pointer[time.Time]
 	http     *http.Client
+	// hasGenerations is set by the first listing of versions in the form of Google Cloud Storage.
+	hasGenerations atomic.Bool
+	// ignored has the subresources of objects to which the store has responded with the object.
+	ignored sync.Map
 
 	budget       outage.Budget
 	hasResponded atomic.Bool
@@ -152,10 +159,22 @@ type call struct {
 	onServerError func() error
 	// isDone, if set, runs before the retry of a change that has got no response.
 	isDone func() (bool, error)
+	// isUnwanted, if set, sees the headers of a successful response. If it returns true, the body counts as empty.
+	isUnwanted func(*http.Response) bool
+	// date is that of the signature. Zero means the usual one.
+	date time.Time
 }
 
 // send sends a request once, or twice if the store names its region. The caller closes the body of the response.
 func (s *Store) send(ctx context.Context, c call) (*http.Response, error) {
+	if c.date.IsZero() && s.cfg.SigningDate != nil {
+		var err error
+		if c.date, err = s.cfg.SigningDate(ctx); StatusOf(err) != 0 {
+			return nil, lasting{errors.New(err.Error())} // It must not be taken for the response to this request.
+		} else if err != nil {
+			return nil, lasting{err}
+		}
+	}
 	region := *s.region.Load()
 	response, err := s.sendIn(ctx, c, region)
 	if r, refused := errors.AsType[*Refusal](err); refused && r.Status == http.StatusBadRequest && r.Region != "" && r.Region != region {
@@ -213,7 +232,11 @@ func (s *Store) sign(ctx context.Context, c call, region string) *http.Request {
 	}
 	var query []string
 	for pair := range slices.Chunk(c.query, 2) {
-		query = append(query, pair[0]+"="+sigv4.Escape(pair[1], false))
+		key := pair[0]
+		if s.hasGenerations.Load() {
+			key = cmp.Or(ofGenerations[key], key)
+		}
+		query = append(query, key+"="+sigv4.Escape(pair[1], false))
 	}
 	u.RawPath, u.RawQuery = sigv4.Escape(u.Path, true), strings.Join(query, "&")
 	r := (&http.Request{Method: cmp.Or(c.method, http.MethodGet), URL: &u, Host: u.Host, Header: http.Header{}}).WithContext(ctx)
@@ -227,7 +250,7 @@ func (s *Store) sign(ctx context.Context, c call, region string) *http.Request {
 	if len(c.body) > 0 {
 		payload = "" // The signed Content-MD5 protects the body.
 	}
-	sigv4.Sign(r, s.cfg.KeyID, s.cfg.Secret, region, payload, time.Now())
+	sigv4.Sign(r, s.cfg.KeyID, s.cfg.Secret, region, payload, cmp.Or(c.date, time.Now()))
 	if c.acceptsGzip {
 		r.Header.Set("Accept-Encoding", "gzip")
 	}
@@ -264,6 +287,9 @@ func (s *Store) fetch(ctx context.Context, c call) (text []byte, header http.Hea
 		}
 		defer response.Body.Close()
 		header = response.Header
+		if c.isUnwanted != nil && c.isUnwanted(response) {
+			return nil
+		}
 		if text, err = io.ReadAll(io.LimitReader(response.Body, maxDocument+1)); len(text) > maxDocument {
 			return lasting{protocol.Errorf(protocol.TooLarge, "the %s sends a document of more than %d bytes", s.cfg.Role, maxDocument)}
 		}
@@ -274,7 +300,7 @@ func (s *Store) fetch(ctx context.Context, c call) (text []byte, header http.Hea
 		}
 		return err
 	})
-	if err == nil && c.isRead() {
+	if err == nil && c.isRead() && c.date.IsZero() {
 		s.lastRead.Store(&c)
 	}
 	return text, header, err
@@ -283,7 +309,21 @@ func (s *Store) fetch(ctx context.Context, c call) (text []byte, header http.Hea
 // Document returns a subresource, such as "tagging", of a version, or of the bucket if v has no name. It returns nil
 // if the store has none, or does not know the feature.
 func (s *Store) Document(ctx context.Context, v Version, subresource string) ([]byte, error) {
-	text, _, err := s.fetch(ctx, v.call(http.MethodGet, subresource, ""))
+	// A store that ignores an unknown subresource sends the object, or the listing.
+	get := v.call(http.MethodGet, subresource, "")
+	if v.Name != "" {
+		if _, isIgnored := s.ignored.Load(subresource); isIgnored {
+			return nil, nil
+		}
+		get.isUnwanted = func(r *http.Response) bool {
+			isObject := r.Header.Get("Last-Modified") != "" && etagIn(r.Header) == v.ETag && r.ContentLength == v.Size
+			if isObject && v.Size > 0 {
+				s.ignored.Store(subresource, true)
+			}
+			return isObject
+		}
+	}
+	text, _, err := s.fetch(ctx, get)
 	if r, refused := errors.AsType[*Refusal](err); refused {
 		switch {
 		case r.Code == "NoSuchBucket":
@@ -294,11 +334,20 @@ func (s *Store) Document(ctx context.Context, v Version, subresource string) ([]
 			return nil, nil
 		}
 	}
-	// A store that ignores an unknown subresource sends the listing, or the object.
 	if v.Name == "" && rootOf(text) == "ListBucketResult" || len(text) == 0 {
 		return nil, err
 	}
 	return text, err
+}
+
+// CodeOfWrongDate is the Refusal's code for a signature whose date is too far from the store's clock.
+const CodeOfWrongDate = "RequestTimeTooSkewed"
+
+// RefusesDate reports whether the store refuses a request for an object because of this date in its signature.
+func (s *Store) RefusesDate(ctx context.Context, bucket, name string, date time.Time) bool {
+	_, _, err := s.fetch(ctx, call{bucket: bucket, name: name, date: date})
+	r, refused := errors.AsType[*Refusal](err)
+	return refused && r.Code == CodeOfWrongDate
 }
 
 func rootOf(text []byte) string {

@@ -10,7 +10,6 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
-	"os"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -33,7 +32,7 @@ type S3Config struct {
 	URL string
 	// Access has the credentials. Its Endpoint is ignored.
 	Access remote.Config
-	// StateFolder is a local folder that outlasts the process. Without it, the lock of a killed run needs BreakLock.
+	// StateFolder is a local folder that outlasts the process. With it, the lock of a killed run ends at once.
 	StateFolder string
 	// BreakLock is the operator's statement that no other machine is exporting to this target.
 	BreakLock bool
@@ -50,11 +49,7 @@ type store struct {
 	// buffered counts the bytes of the parts that all puts hold.
 	buffered     atomic.Int64
 	copyPartSize int64
-	localLock    *os.File
-	// lockName is this run's lock object, or empty.
-	lockName string
-	// lockContext lets Close wait out an outage, like the run that has taken the lock.
-	lockContext context.Context
+	lock         *lock
 }
 
 // IsURL reports whether an argument names something other than a folder.
@@ -75,7 +70,21 @@ func OpenS3(cfg S3Config) (Target, error) {
 	}
 	cfg.Access.Endpoint = u.Scheme + "://" + u.Host
 	cfg.Access.Region, cfg.Access.Role = cmp.Or(cfg.Access.Region, "us-east-1"), cmp.Or(cfg.Access.Role, "target")
-	s := &store{cfg: cfg, name: cfg.Access.Endpoint + "/" + place, copyPartSize: copyPartSize}
+	l := &lock{now: time.Now}
+	if l.plain, err = newS3(cfg, place); err != nil {
+		return nil, err
+	}
+	cfg.Access.SigningDate = l.findSigningDate
+	s, err := newS3(cfg, place)
+	if err != nil {
+		return nil, err
+	}
+	s.lock = l
+	return s, nil
+}
+
+func newS3(cfg S3Config, place string) (s *store, err error) {
+	s = &store{cfg: cfg, name: cfg.Access.Endpoint + "/" + place, copyPartSize: copyPartSize}
 	if s.client, err = remote.New(cfg.Access); err != nil {
 		return nil, err
 	}
@@ -92,7 +101,8 @@ func (s *store) Limits() Limits {
 
 func (s *store) Close() error {
 	defer s.client.Close()
-	return s.unlock()
+	defer s.lock.plain.client.Close()
+	return s.lock.release()
 }
 
 func (s *store) Open(ctx context.Context, name string) (io.ReadCloser, error) {
@@ -213,6 +223,8 @@ func (s *store) explain(name string, err error) error {
 	case r.Code == "KeyTooLongError", strings.Contains(r.Code, "InvalidObjectName"), strings.HasPrefix(r.Code, "ExistingObjectIs"),
 		r.Code == "XMinioObjectExistsAsDirectory", r.Code == "XMinioParentIsObject":
 		return failf(ErrBadName, "%s refuses the name %s: %v", s.name, protocol.Quote(name), err)
+	case r.Code == remote.CodeOfWrongDate:
+		return protocol.Errorf(protocol.Unauthorized, "%s: %v; if this machine was not suspended, correct its clock. Then run the command again", s.name, err)
 	case r.Status == http.StatusForbidden:
 		return protocol.Errorf(protocol.Unauthorized,
 			"%s in %s: %v; check the key, which must be allowed to list and get there, and for an export also to put and delete",

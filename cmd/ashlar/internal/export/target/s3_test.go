@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/client/ashlartest"
+	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/integration/otherstores"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/s3/remote"
@@ -42,7 +44,7 @@ func checkStore(t *testing.T, endpoint string) {
 	resumed := newStore(t, endpoint, here)
 	err = killed.upload(ctx, File{Name: "large file"}, func(u *remote.Upload) error {
 		expect(t, u.PutPart(ctx, 1, []byte("x")), nil)
-		expect(t, killed.localLock.Close(), nil)
+		expect(t, killed.lock.local.Close(), nil)
 		expect(t, newStore(t, endpoint, t.TempDir()).Lock(ctx), ErrLocked)
 		expect(t, resumed.Lock(ctx), nil)
 		return nil
@@ -74,6 +76,75 @@ func checkStore(t *testing.T, endpoint string) {
 	other.bucket = "missing"
 	_, err = get(t, other, "a")
 	expect(t, err, fs.ErrInvalid)
+}
+
+// startGateway returns the URL of a store with this clock, which may be nil.
+func startGateway(t *testing.T, now func() time.Time) string {
+	c := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
+	g, err := s3.New(s3.Config{Client: c.Client(), Keys: s3.OneKey{ID: otherstores.KeyID, Secret: otherstores.Secret}, Now: now})
+	expect(t, err, nil)
+	server := httptest.NewServer(g)
+	t.Cleanup(server.Close)
+	if !otherstores.CreateBucket(t, server.URL) {
+		t.Fatal("the gateway creates no bucket")
+	}
+	return server.URL
+}
+
+func TestAStoreThatCopiesNoParts(t *testing.T) {
+	s := newStore(t, otherstores.StandIn(t, otherstores.NewGCS(), startGateway(t, nil)), "")
+	content := strings.Repeat("x", minPartSize+1)
+	expect(t, put(t, s, "a", content), nil)
+	expect(t, s.Move(t.Context(), "a", "b"), nil)
+	if got, err := get(t, s, "b"); got != content {
+		t.Errorf("%d bytes, %v", len(got), err)
+	}
+	expectNames(t, s, WorkFolder)
+}
+
+// TestTheStoreFencesASilentRun: the run's clock is ten minutes behind at first, so that the store's can pass the
+// limit of its signatures and still accept those of the present.
+func TestTheStoreFencesASilentRun(t *testing.T) {
+	var storeAhead, runBehind atomic.Int64
+	endpoint := startGateway(t, func() time.Time { return time.Now().Add(time.Duration(storeAhead.Load())) })
+	ctx, next := t.Context(), newStore(t, endpoint, "")
+	begin := func() *store {
+		s := newStore(t, endpoint, "")
+		storeAhead.Store(0)
+		runBehind.Store(int64(10 * time.Minute))
+		s.lock.now = func() time.Time { return time.Now().Add(-time.Duration(runBehind.Load())) }
+		expect(t, s.Lock(ctx), nil)
+		expect(t, next.Lock(ctx), ErrLocked)
+		return s
+	}
+
+	// A run that renews its lock keeps it.
+	live := begin()
+	runBehind.Store(0)
+	storeAhead.Store(int64(10 * time.Minute))
+	expect(t, put(t, live, "a", "of the live run"), nil)
+	expect(t, next.Lock(ctx), ErrLocked)
+	expect(t, live.Close(), nil)
+	expectNames(t, next, WorkFolder)
+
+	frozen := begin()
+	storeAhead.Store(int64(10 * time.Minute))
+	expect(t, next.Lock(ctx), nil)
+	// If its clock has stood still, the store refuses it. Otherwise it finds out by itself, also after the successor's end.
+	if err := put(t, frozen, "a", "too late"); err == nil || !strings.Contains(err.Error(), remote.CodeOfWrongDate) {
+		t.Errorf("a put with the old date: %v", err)
+	}
+	runBehind.Store(0)
+	expect(t, put(t, frozen, "a", "too late"), ErrLocked)
+	expect(t, next.Close(), nil)
+	expect(t, frozen.Remove(ctx, "a"), ErrLocked)
+	if got, err := get(t, next, "a"); got != "of the live run" {
+		t.Errorf("%q, %v", got, err)
+	}
+
+	// A run of 0.9 signs with the present date.
+	expect(t, next.writer.Put(ctx, next.prefix+locksFolder+"/UNDATED", "", []byte("0.9")), nil)
+	expect(t, next.Lock(ctx), ErrLocked)
 }
 
 func TestFailuresOfAStore(t *testing.T) {

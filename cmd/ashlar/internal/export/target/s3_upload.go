@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
+	"net/http"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -124,6 +125,15 @@ func (s *store) copy(ctx context.Context, from File, to string) error {
 	if from.Size <= s.copyPartSize {
 		return s.writer.Copy(ctx, s.prefix+from.Name, s.prefix+to)
 	}
+	err := s.copyInParts(ctx, from, to)
+	// Google Cloud Storage copies no parts, but whole objects of any size.
+	if status := remote.StatusOf(err); status == http.StatusNotImplemented || status == http.StatusBadRequest {
+		return s.writer.Copy(ctx, s.prefix+from.Name, s.prefix+to)
+	}
+	return err
+}
+
+func (s *store) copyInParts(ctx context.Context, from File, to string) error {
 	size := max(s.copyPartSize, from.Size/maxParts+1)
 	return s.upload(ctx, File{Name: to, Modified: from.Modified}, func(u *remote.Upload) (err error) {
 		for offset := int64(0); offset < from.Size && err == nil; offset += size {

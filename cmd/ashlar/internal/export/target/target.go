@@ -5,7 +5,8 @@
 //
 //   - A put is atomic for a killed process. After a power cut, only changes that a Sync has covered can be trusted.
 //   - No name and no symbolic link leads out of the target.
-//   - A lock never expires. It is taken over only if the kernel proves that its holder has ended, or on the operator's order.
+//   - A lock is taken over only if the kernel proves that its holder has ended, if the store proves that it refuses the
+//     holder's requests, or on the operator's order.
 package target
 
 import (
