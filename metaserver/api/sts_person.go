@@ -33,8 +33,7 @@ func (a *API) followToken(ctx context.Context, provider state.Identity, who *oid
 	if err != nil || p.user.GetDisabled() || !p.hasOtherGroups() {
 		return err
 	}
-	issued, _ := who.Date("iat")
-	if p.user.Identity != nil && !issued.After(time.UnixMilli(max(p.user.ChangedUnixMs, p.user.Account.GetSignedInUnixMs()))) {
+	if p.user.Identity != nil && !who.Issued().After(time.UnixMilli(max(p.user.ChangedUnixMs, p.user.Account.GetSignedInUnixMs()))) {
 		return nil
 	}
 	_, err = a.identities.PaceSignIn(provider.Owner, func() (*record.Result, error) {

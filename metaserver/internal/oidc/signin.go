@@ -40,7 +40,8 @@ func (ps *Providers) Begin(ctx context.Context, p *pb.Provider, a Attempt, state
 	if err != nil {
 		return "", err
 	}
-	return client.AuthCodeURL(state, gooidc.Nonce(a.Nonce), oauth2.S256ChallengeOption(a.Verifier)), nil
+	options := append(adaptToGoogle(client), gooidc.Nonce(a.Nonce), oauth2.S256ChallengeOption(a.Verifier))
+	return client.AuthCodeURL(state, options...), nil
 }
 
 // Redeem exchanges the code that the browser has brought back for an ID token, and verifies that. secret is empty for

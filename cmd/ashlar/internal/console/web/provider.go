@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/client/admin"
@@ -132,7 +133,10 @@ func (s *Server) beginAtProvider(r *Request) error {
 		return hideCluster(err)
 	}
 	if s.sinceSignOut(r) > 0 {
-		address += "&prompt=login&max_age=0"
+		if !strings.Contains(address, "&prompt=") { // A provider that does not know this prompt has got another.
+			address += "&prompt=login"
+		}
+		address += "&max_age=0"
 	}
 	cookie := s.newProviderCookie(r.Request, attemptSuffix, a.cookie)
 	cookie.MaxAge = int(AttemptLifetime.Seconds())
