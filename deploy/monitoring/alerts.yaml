@@ -4,11 +4,12 @@
 groups:
   - name: ashlar
     rules:
-      # After a restart, Prometheus discovers no servers of a dead cluster. So two rules look back.
+      # After a restart, Prometheus discovers no servers of a dead cluster. So this rule reads its own last result.
+      # To forget a cluster that you have retired, put its job in place of RETIRED.
+      - record: job:ashlar_known:group
+        expr: group by (job) (up{ashlar_role="metaserver"} or last_over_time(job:ashlar_known:group{job!~"RETIRED"}[30d]))
       - alert: AshlarAllMetaserversDown
-        expr: |-
-          group by (job) (last_over_time(up{ashlar_role="metaserver"}[3d]))
-          unless on (job) up{ashlar_role="metaserver"} == 1
+        expr: job:ashlar_known:group unless on (job) up{ashlar_role="metaserver"} == 1
         for: 2m
         labels: {severity: critical}
         annotations:

@@ -217,6 +217,19 @@ func checkRules(t *testing.T, lasts time.Duration, test map[string]any) {
 	}
 }
 
+func TestTheAlertOfADeadClusterLastsBesideALiveOne(t *testing.T) {
+	tier.Need(t, tier.Full)
+	t.Setenv("PATH", os.Getenv("ASHLAR_S3_CLIENTS")+":"+os.Getenv("PATH"))
+	tier.NeedProgram(t, "promtool")
+	checkRules(t, longDay, map[string]any{"name": "a week", "interval": "5m", "input_series": []any{
+		map[string]any{"series": `up{ashlar_role="metaserver",job="dead"}`, "values": "1 _x2016"},
+		map[string]any{"series": `up{ashlar_role="metaserver",job="live"}`, "values": "1x2016"},
+	}, "promql_expr_test": []any{map[string]any{
+		"expr": `group by (job) (ALERTS{alertname="AshlarAllMetaserversDown",alertstate="firing"})`, "eval_time": "7d",
+		"exp_samples": []any{map[string]any{"labels": `{job="dead"}`, "value": 1}},
+	}}})
+}
+
 // Each kind of warning and critical finding has a cluster of its own here, and must raise one alert with its code.
 func TestEachFindingRaisesOneAlert(t *testing.T) {
 	tier.Need(t, tier.Full)
