@@ -1,7 +1,9 @@
 package metaserver
 
 import (
+	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +11,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -122,6 +125,23 @@ func AwaitCaller(ctx context.Context, ln net.Listener, timeout time.Duration) (s
 	return "", nil
 }
 
+// readAheadConn is a connection of which some bytes were read already.
+type readAheadConn struct {
+	net.Conn
+	all io.Reader
+}
+
+func (c *readAheadConn) Read(p []byte) (int, error) { return c.all.Read(p) }
+
+// offersOlderTLS reports whether the caller offers more than TLS 1.3. No server of Ashlar does, but Prometheus and curl do.
+func offersOlderTLS(c net.Conn) (offers bool) {
+	_ = tls.Server(c, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		offers = slices.Contains(hello.SupportedVersions, tls.VersionTLS12)
+		return nil, errors.ErrUnsupported
+	}}).Handshake()
+	return offers
+}
+
 // describeCaller returns "" unless c begins like a metaserver's connection, which a port probe does not. With TLS, a
 // peer identifies itself only to a server of its own cluster, so the start of a handshake must suffice.
 func describeCaller(c net.Conn) string {
@@ -130,6 +150,9 @@ func describeCaller(c net.Conn) string {
 	first := make([]byte, link.HelloSize)
 	n, _ := io.ReadFull(c, first)
 	if strings.HasPrefix(string(first[:n]), tlsHandshake) {
+		if offersOlderTLS(&readAheadConn{c, io.MultiReader(bytes.NewReader(first[:n]), c)}) {
+			return ""
+		}
 		return "a server with TLS at " + host
 	}
 	if hello, err := link.ParseHello(first[:n]); err == nil && !hello.Cluster.IsZero() {

@@ -2,6 +2,7 @@ package metaserver_test
 
 import (
 	"context"
+	"crypto/tls"
 	"net"
 	"os"
 	"path/filepath"
@@ -85,6 +86,32 @@ func TestAFirstStartIgnoresProbes(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Prometheus may still scrape the ports of an earlier store.
+func TestOnlyTheHandshakeOfAServerCountsAsACall(t *testing.T) {
+	t.Parallel()
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	callers := make(chan string, 1)
+	go func() {
+		caller, _ := metaserver.AwaitCaller(t.Context(), ln, time.Hour)
+		callers <- caller
+	}()
+	call := func(from string, oldest uint16) {
+		dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Timeout: time.Minute}
+		if _, err := tls.DialWithDialer(dialer, "tcp", ln.Addr().String(), &tls.Config{MinVersion: oldest}); err == nil {
+			t.Error("the handshake has succeeded")
+		}
+	}
+	call("127.0.0.2", tls.VersionTLS12)
+	call("127.0.0.1", tls.VersionTLS13)
+	if caller := <-callers; caller != "a server with TLS at 127.0.0.1" {
+		t.Errorf("the caller is %q", caller)
+	}
 }
 
 // A server that is stopped while it listens has begun nothing.
