@@ -133,6 +133,8 @@ type Cover struct {
 	// Stripes and Births (write-time stripes) are left out of Missing and String, because most worlds have none.
 	Stripes cover.Stripes
 	Births  cover.Births
+	// Replacements counts the replacements after which no other node had gained slots. They are left out too.
+	Replacements int
 }
 
 // Add adds the counts of another run.
@@ -140,6 +142,7 @@ func (c *Cover) Add(o Cover) {
 	c.Cover.Add(o.Cover)
 	c.Stripes.Add(o.Stripes)
 	c.Births.Add(o.Births)
+	c.Replacements += o.Replacements
 	for i := range c.Faults {
 		c.Faults[i] += o.Faults[i]
 	}

@@ -44,6 +44,9 @@ func (w *world) runOperator() {
 	default:
 		w.placeJoining(s)
 	}
+	if w.opt.Replaces && w.chance(0.2) {
+		w.replaceNode(s, id)
+	}
 	if w.shape.strands {
 		w.holdDeletes(s)
 		w.storeSurplus()

@@ -152,6 +152,8 @@ type Options struct {
 	Checksums bool
 	// Names makes routine inventories list only names. Otherwise they have all headers, as with nodes of earlier releases.
 	Names bool
+	// Replaces makes the operator replace nodes, dead and working ones, and add the new one first or last.
+	Replaces bool
 	// MixedFormats makes blocks large enough for an index, and stores write files with and without one.
 	MixedFormats bool
 	// Encrypted encrypts all disks, with keys from crypto/rand. It is not for runs with a Mutant.
@@ -288,6 +290,9 @@ type world struct {
 	restless, frail bool
 	// calm: the faults have stopped. draining: clients begin nothing new.
 	calm, draining bool
+	// replaced counts the replacements of nodes that have begun, and replacing says that one has not ended.
+	replaced  int
+	replacing bool
 
 	log     *ledger
 	servers []*server
@@ -416,6 +421,10 @@ func (w *world) drawShape() {
 		w.shapeForStripes()
 	} else if !w.restless && !w.frail && w.opt.Seed%13 < 3 {
 		w.shapeForPrefixCopies()
+	}
+	if w.opt.Replaces {
+		w.shape.nodes++
+		w.shape.moves = true
 	}
 	if w.shape.changes = w.opt.Seed%19 < 6 && !w.shape.copiesPrefixes && !w.opt.Stripes; w.shape.changes {
 		w.shape.nodes += w.intN(3)

@@ -101,15 +101,14 @@ func (a *applier) changeLayout(q *record.ChangeLayout) *record.Result {
 	if q.IfLayoutVersion != a.cluster.LayoutVersion {
 		return a.refuse(protocol.Changed, "the layout is at version %d now, not %d; plan the change again", a.cluster.LayoutVersion, q.IfLayoutVersion)
 	}
-	c, err := planLayoutChange(a, a.cluster, a.m.nodes, a.m.layout, q.Changes)
+	c, err := planLayoutChange(a, a.cluster, a.m.nodes, a.m.layout, q.Changes, q.TableDigest)
 	if err == nil {
 		err = cmp.Or(a.guardLockedLayout(q.Changes, c.settings), a.guardZoneChanges(q, c))
 	}
 	if err != nil {
 		return a.refuseWith(err)
 	}
-	row := c.newLayoutRow()
-	if digest := digestOf(row); string(digest[:]) != string(q.TableDigest) {
+	if !c.hasDigest(q.TableDigest) {
 		return a.refuse(protocol.Changed, "the table differs from the planned one: a node may have reported other capacities since; plan the change again")
 	}
 	a.takeVersion()
@@ -117,6 +116,7 @@ func (a *applier) changeLayout(q *record.ChangeLayout) *record.Result {
 		a.changeNode(uint32(i+1), &c.sites[i])
 	}
 	a.forgetZoneHistory(q.Changes)
+	row := c.newLayoutRow()
 	row.Cause, row.Reason, row.Changes = LayoutAsked, q.Reason, knownChangeFields(q.Changes)
 	a.followNodes(func(uint32) {
 		a.setLayout(row)

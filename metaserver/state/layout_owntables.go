@@ -48,21 +48,11 @@ func ownRedundancies(c *record.Cluster) (out []uint32) {
 	return out
 }
 
-// computeOwnTables computes the partition tables for non-default replication factors and erasure codes. table is the
-// cluster's default table, and main is the input from which it was computed. Each new table is based on its predecessor
-// in the layout l, if there is one.
-func computeOwnTables(c *record.Cluster, l *record.Layout, sites []site, main placement.Input, table placement.Table) (out []*record.OwnTable) {
-	for _, r := range ownRedundancies(c) {
-		out = append(out, computeOwnTable(c, sites, r, ownTable(l, r), main, table))
-	}
-	return out
-}
-
-// computeOwnTable computes the extra table for a replication factor. If there was one before, the
-// new table moves as few blocks as possible. Otherwise it differs as little as possible
-// from the cluster's table, since buckets share blocks.
+// computeOwnTable computes the extra table for a replication factor or an erasure code. table is the cluster's new
+// table, and main is its input. The new table keeps the fault tolerance of before, and moves as few blocks as possible
+// from basis, or else from before. Without either, it stays close to the cluster's table, since buckets share blocks.
 func computeOwnTable(
-	c *record.Cluster, sites []site, redundancy uint32, before *record.OwnTable, main placement.Input, table placement.Table,
+	c *record.Cluster, sites []site, redundancy uint32, before, basis *record.OwnTable, main placement.Input, table placement.Table,
 ) *record.OwnTable {
 	in := main
 	in.Redundancy, in.Previous, in.PreviousRedundancy = int(redundancy), table, main.Redundancy
@@ -74,6 +64,9 @@ func computeOwnTable(
 		in.Previous, in.PreviousRedundancy = unpackTable(before.Table, before.Width), in.Redundancy
 	}
 	in.Goal = placementGoal(c, sites, in, code.Parity())
+	if basis != nil && main.Previous.Width > 0 {
+		in.Previous, in.PreviousRedundancy = unpackTable(basis.Table, basis.Width), in.Redundancy
+	}
 	own := placement.Compute(in)
 	return &record.OwnTable{Redundancy: redundancy, Width: uint32(own.Width), Table: packTable(own)}
 }
@@ -103,7 +96,7 @@ func (a *applier) insertOwnTable(redundancy uint32) {
 	}
 	l, sites := a.m.layout, sitesOf(a.m.nodes)
 	main := placementInput(a.cluster, l, sites, a.cluster.Settings.Redundancy)
-	l.Own = slices.Insert(l.Own, at, computeOwnTable(a.cluster, sites, redundancy, nil, main, clusterTable(l)))
+	l.Own = slices.Insert(l.Own, at, computeOwnTable(a.cluster, sites, redundancy, nil, nil, main, clusterTable(l)))
 	a.store(keyLayout(), l)
 }
 

@@ -20,14 +20,20 @@ type plannedChange struct {
 	input    placement.Input
 	table    placement.Table
 	own      []*record.OwnTable
+	// basis is the layout from which the tables were computed (layout_basis.go).
+	basis *record.Layout
 	// restored is set if the change cancels a node drain, and reuses the partition table from before that drain.
 	restored bool
 	// zoneLoss describes the zone fault tolerance that the new zones would lose, or is empty (layout_zoneloss.go).
 	zoneLoss string
 }
 
-func planLayoutChange(r Reader, cluster *record.Cluster, nodes []*record.Node, layout *record.Layout, changes []*pb.NodeChange) (*plannedChange, error) {
-	c := &plannedChange{sites: sitesOf(nodes)}
+// planLayoutChange computes the result of changes. digest is that of the tables which were planned earlier, or nil. The
+// best basis depends on how far blocks have moved, so it may have been another one then.
+func planLayoutChange(
+	r Reader, cluster *record.Cluster, nodes []*record.Node, layout *record.Layout, changes []*pb.NodeChange, digest []byte,
+) (*plannedChange, error) {
+	c := &plannedChange{sites: sitesOf(nodes), basis: layout}
 	drains := false
 	for _, change := range changes {
 		switch n := findNode(nodes, change.Node); {
@@ -63,11 +69,21 @@ func planLayoutChange(r Reader, cluster *record.Cluster, nodes []*record.Node, l
 	}
 	if c.restored = before != nil && hasOwnTables(cluster, before); c.restored {
 		c.table, c.own = clusterTable(before), before.Own
-	} else {
-		c.table = placement.Compute(c.input)
-		c.own = computeOwnTables(cluster, layout, c.sites, c.input, c.table)
+		return c, nil
 	}
-	return c, nil
+	bases, err := listBases(r, cluster, nodes, layout, c.sites)
+	for _, c.basis = range bases {
+		c.table, c.own = computeTables(cluster, layout, c.basis, c.sites, c.input)
+		if digest == nil || c.hasDigest(digest) {
+			break
+		}
+	}
+	return c, err
+}
+
+func (c *plannedChange) hasDigest(digest []byte) bool {
+	own := digestOf(c.newLayoutRow())
+	return string(own[:]) == string(digest)
 }
 
 // tooFewNodesError refuses a drain and lists what the operator can do. Some buckets may ask

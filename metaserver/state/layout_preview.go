@@ -38,7 +38,7 @@ func PlanLayout(r Reader, changes []*pb.NodeChange) (*LayoutPlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := planLayoutChange(r, cluster, p.Nodes, p.Layout, changes)
+	c, err := planLayoutChange(r, cluster, p.Nodes, p.Layout, changes, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -49,12 +49,13 @@ func PlanLayout(r Reader, changes []*pb.NodeChange) (*LayoutPlan, error) {
 	space := planSpace(p, c, estimateLoads(cluster, codes))
 	digest := digestOf(c.newLayoutRow())
 	before := clusterTable(p.Layout)
-	fromCurrent := c.input
-	fromCurrent.Previous = before
-	moved := placement.CountMovedFrom(fromCurrent, c.table)
+	moved, fromBasis := c.countMoved(p, tableLoad{}), c.input
+	if c.basis != p.Layout {
+		fromBasis = rebaseInput(c.input, c.basis)
+	}
 	answer := &pb.LayoutPlanAnswer{
 		LayoutVersion: cluster.LayoutVersion, Algorithm: layoutAlgorithm(cluster), TableDigest: digest[:], Changes: knownChangeFields(changes),
-		MovedPlaces: uint32(moved), LeastPlaces: uint32(min(moved, placement.LeastMoves(c.input))),
+		MovedPlaces: uint32(moved), LeastPlaces: uint32(min(moved, placement.LeastMoves(fromBasis))),
 		MovedBlocks: space.movedBlocks, MovedBytes: space.movedBytes,
 		Redundancy: c.settings.Redundancy, Zones: uint32(countDistinct(placeableZones(c.sites))),
 	}

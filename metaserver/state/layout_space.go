@@ -93,7 +93,7 @@ func planSpace(p *Placing, c *plannedChange, loads []tableLoad) *plannedSpace {
 	for _, load := range loads {
 		before, wantedBefore := load.tableIn(p.Layout, p.Redundancy)
 		after, wanted := load.tableIn(row, c.settings.Redundancy)
-		moved := uint64(placement.CountMovedFrom(placement.Input{Previous: before, PreviousRedundancy: wantedBefore, Redundancy: wanted}, after))
+		moved := uint64(c.countMoved(p, load))
 		s.movedBlocks += scale(load.blocks, moved, protocol.Partitions)
 		s.movedBytes += scale(load.bytes, moved, protocol.Partitions)
 		was, becomes := countPlaces(before, wantedBefore, len(p.Nodes)), countPlaces(after, wanted, len(p.Nodes))
@@ -113,6 +113,17 @@ func planSpace(p *Placing, c *plannedChange, loads []tableLoad) *plannedSpace {
 		}
 	}
 	return s
+}
+
+// countMoved counts the replica slots of one table that differ from the basis, by which blocks are placed now.
+func (c *plannedChange) countMoved(p *Placing, load tableLoad) int {
+	redundancy := p.Redundancy
+	if c.basis != p.Layout {
+		redundancy = c.settings.Redundancy
+	}
+	before, wantedBefore := load.tableIn(c.basis, redundancy)
+	after, wanted := load.tableIn(c.newLayoutRow(), c.settings.Redundancy)
+	return placement.CountMovedFrom(placement.Input{Previous: before, PreviousRedundancy: wantedBefore, Redundancy: wanted}, after)
 }
 
 // findFullest returns the node that fills up first under this placement, and the value of tableLoad.bytes at which it

@@ -90,8 +90,17 @@ func hostForPlacement(c *record.Cluster, sites []site, s *site) string {
 	if s.machine != "" {
 		s = &sites[slices.IndexFunc(sites, func(other site) bool { return other.machine == s.machine && other.isPlaceable() })]
 	}
+	return s.host()
+}
+
+func (s *site) host() string {
 	port := strings.LastIndexByte(s.address, ':')
 	return s.address[:max(port, 0)]
+}
+
+func (s *site) sharesMachine(other *site) bool {
+	hasSameName := s.machine != "" && s.machine == other.machine
+	return hasSameName || s.host() == other.host()
 }
 
 // clusterTable and newLayoutRow convert the cluster's table between the form of a layout's
@@ -116,11 +125,28 @@ const (
 // happens when members or zones change.
 func (a *applier) recomputeLayout(cause, node, previousRedundancy uint32) {
 	sites := sitesOf(a.m.nodes)
+	bases, err := listBases(a, a.cluster, a.m.nodes, a.m.layout, sites)
+	a.noteError(err)
 	in := placementInput(a.cluster, a.m.layout, sites, previousRedundancy)
-	table := placement.Compute(in)
-	row := newLayoutRow(table, computeOwnTables(a.cluster, a.m.layout, sites, in, table))
+	row := newLayoutRow(computeTables(a.cluster, a.m.layout, bases[0], sites, in))
 	row.Cause, row.Node = cause, node
 	a.setLayout(row)
+}
+
+// computeTables computes the tables that replace those of current, and moves as few slots of basis as possible. in is
+// the placementInput of current, so the fault tolerance to keep does not depend on the basis.
+func computeTables(c *record.Cluster, current, basis *record.Layout, sites []site, in placement.Input) (placement.Table, []*record.OwnTable) {
+	fromBasis := in
+	if basis != current {
+		basis = withSuccessors(basis, sites)
+		fromBasis = rebaseInput(in, basis)
+	}
+	table := placement.Compute(fromBasis)
+	var own []*record.OwnTable
+	for _, r := range ownRedundancies(c) {
+		own = append(own, computeOwnTable(c, sites, r, ownTable(current, r), ownTable(basis, r), in, table))
+	}
+	return table, own
 }
 
 // setLayout makes row the current layout. It stores the replaced layout if blocks may still
