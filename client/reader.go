@@ -64,7 +64,7 @@ type Reader struct {
 	// moved is set when Seek has changed the offset, while the current block and the read-ahead still belong to the old
 	// offset.
 	moved bool
-	// ramping limits the read-ahead to run, the number of blocks that the caller has consumed since it last seeked
+	// ramping limits the read-ahead to run, the number of whole blocks that the caller has consumed since it last seeked
 	// outside the read-ahead.
 	ramping bool
 	run     int
@@ -293,7 +293,7 @@ func (r *Reader) takeBlock() (chunk []byte, whole *blocks.Block, lent int64, err
 	if err := r.followSeek(); err != nil {
 		return nil, nil, 0, err
 	}
-	r.ramping = false // WriteTo reads to the end.
+	r.ramping = r.ramping && r.at > 0 // From the start of the object, WriteTo is a whole download.
 	if err := r.loadCurrent(); err != nil {
 		return nil, nil, 0, err
 	}
@@ -350,7 +350,10 @@ func (r *Reader) loadCurrent() error {
 	if !r.ramping || r.run > 0 {
 		r.fillReadAhead()
 	}
-	r.run++
+	// The rest of a block proves nothing: it may be a few bytes, or fit into the buffers of a socket that nobody reads.
+	if r.at == f.extent.offset {
+		r.run++
+	}
 	return nil
 }
 

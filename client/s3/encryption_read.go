@@ -99,9 +99,10 @@ func (q *request) unlock(o client.Object) (client.Object, error) {
 }
 
 // getStored opens the stored bytes of exactly the version that d describes.
-func (q *request) getStored(d *decryptedObject, offset, length int64) (*client.Reader, error) {
-	return q.gateway.client.Get(q.ctx(), d.Bucket, d.Name, q.inVersion(), client.IfVersion(d.Version), client.WithRange(offset, length), client.Ciphertext(),
+func (q *request) getStored(d *decryptedObject, offset, length int64, opts ...client.Option) (*client.Reader, error) {
+	opts = append(opts, q.inVersion(), client.IfVersion(d.Version), client.WithRange(offset, length), client.Ciphertext(),
 		client.WithReadMemory(q.gateway.admission.blocks))
+	return q.gateway.client.Get(q.ctx(), d.Bucket, d.Name, opts...)
 }
 
 // loadIndex loads the part index of an SSE-C object into d.parts, unless it is loaded already.
@@ -159,12 +160,12 @@ func (q *request) openSealedTable(d *decryptedObject) (*partTable, error) {
 }
 
 // openRange opens a range of the content, which must not be empty.
-func (q *request) openRange(d *decryptedObject, offset, length int64) (*ssec.Decrypter, *client.Reader, error) {
+func (q *request) openRange(d *decryptedObject, offset, length int64, opts ...client.Option) (*ssec.Decrypter, *client.Reader, error) {
 	if err := q.loadIndex(d); err != nil {
 		return nil, nil, err
 	}
 	decrypter := d.keys.Decrypt(d.parts, offset, length)
-	r, err := q.getStored(d, decrypter.Offset, decrypter.Length)
+	r, err := q.getStored(d, decrypter.Offset, decrypter.Length, opts...)
 	return decrypter, r, err
 }
 
@@ -179,7 +180,7 @@ func (q *request) sendDecrypted(ranged *byteRange) error {
 	if err != nil || length == 0 {
 		return err
 	}
-	decrypter, r, err := q.openRange(q.encryption.opened, offset, length)
+	decrypter, r, err := q.openRange(q.encryption.opened, offset, length, ranged.readOptions()...)
 	if err != nil {
 		return q.explainMissing(err)
 	}

@@ -81,6 +81,15 @@ func (r *byteRange) resolve(size int64) (offset, length int64, err error) {
 	return offset, end - offset, nil
 }
 
+// readOptions adds OnDemand to opts for an open range that begins inside the object. Players and file systems seek that
+// way, and soon hang up. r may be nil.
+func (r *byteRange) readOptions(opts ...client.Option) []client.Option {
+	if r != nil && !r.fromEnd && r.first > 0 && r.last < 0 {
+		return append(opts, client.OnDemand())
+	}
+	return opts
+}
+
 // readTarget checks the parameters of a read.
 func (q *request) readTarget() (*byteRange, error) {
 	ranged := parseRange(first(q.http.Header, "Range"))
@@ -210,7 +219,7 @@ func (q *request) openObject(ranged *byteRange, accept client.Option) (*client.R
 		if ranged.last >= 0 {
 			length = ranged.last - ranged.first + 1
 		}
-		r, err := q.openReader(accept, client.WithRange(ranged.first, length))
+		r, err := q.openReader(ranged.readOptions(accept, client.WithRange(ranged.first, length))...)
 		if !errors.Is(err, client.ErrRangeInvalid) {
 			return r, err
 		}
@@ -237,7 +246,7 @@ func (q *request) openObject(ranged *byteRange, accept client.Option) (*client.R
 			}
 			opts = append(opts, client.WithRange(offset, length))
 		}
-		r, err := q.openReader(opts...)
+		r, err := q.openReader(exact.readOptions(opts...)...)
 		if !errors.Is(err, client.ErrChanged) || again == maxReopens {
 			return r, err
 		}
