@@ -153,6 +153,7 @@ func (s *Server) closeParts(ctx context.Context) error {
 	s.closing.Store(true)
 	// If its disk hangs, the server cannot stop. It must not go on responding as a member of its group.
 	defer context.AfterFunc(ctx, func() { _ = s.adminHTTP.Close() })()
+	s.api.EndWaits()
 	requests := s.stopRequests(ctx)
 	s.stop()
 	s.noteProgress()

@@ -7,8 +7,8 @@ import (
 
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/internal/minio/movemark"
-	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/metaserver/api/findings"
+	"github.com/ashlar/ashlar/metaserver/dispatch/notify"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -16,13 +16,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-const (
-	// maxFeedWaiters bounds the requests that wait for an event.
-	maxFeedWaiters = 1024
-	// feedPoll is how often a long-poll request checks its change feed for new events. Polling spares the state machine
-	// from notifying watchers.
-	feedPoll = 50 * time.Millisecond
-)
+// maxFeedWaiters bounds the requests that wait for an event.
+const maxFeedWaiters = 1024
 
 // feedRead returns the next events of a bucket. Only the leader responds, because only it can distinguish a very recent
 // cursor from an invalid one.
@@ -58,14 +53,30 @@ func (a *API) awaitEvent(ctx context.Context, q *pb.FeedRequest, cursor protocol
 	}
 	waiting, cancel := context.WithTimeout(ctx, time.Duration(min(q.GetWaitMs(), protocol.MaxFeedWaitMs))*time.Millisecond)
 	defer cancel()
-	for sleep.For(waiting, feedPoll) {
-		feed, err := read(ctx, a, pb.Level_LEVEL_STALE, nil, q.GetBucket(), state.FeedHead)
+	defer context.AfterFunc(a.waits, cancel)()
+	seen := cursor
+	readHead := func(r state.Reader, bucket string) (*record.Feed, error) {
+		cluster, err := state.ClusterRow(r)
+		if err != nil {
+			return nil, err
+		}
+		seen = state.PresentVersion(cluster)
+		return state.FeedHead(r, bucket)
+	}
+	for notify.AwaitCommit(waiting, a.cfg.Log, seen, int(a.feedWaiters.Load())) {
+		feed, err := read(ctx, a, pb.Level_LEVEL_STALE, nil, q.GetBucket(), readHead)
 		if err != nil || feed == nil || cursor.Less(pbversion.From(feed.GetLast())) {
 			return true, err
 		}
 	}
+	if a.waits.Err() != nil {
+		return false, protocol.Errorf(protocol.Unavailable, "this metaserver is shutting down; ask another one")
+	}
 	return false, nil
 }
+
+// EndWaits ends the requests that wait for an event, including later ones. A server calls it when it shuts down.
+func (a *API) EndWaits() { a.endWaits() }
 
 // feedGet describes a bucket's change feed. Only operators see the access key ids of its registered readers.
 func (a *API) feedGet(ctx context.Context, q *pb.FeedGetRequest) (*pb.FeedInfo, error) {

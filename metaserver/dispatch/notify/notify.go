@@ -31,12 +31,9 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// feedPoll is how often the leader polls for new events while any bucket has a webhook. Polling keeps webhook work out
-// of the state machine.
-const feedPoll = 50 * time.Millisecond
-
 // Config has the settings of a Notifier. All are required.
 type Config struct {
+	Log Log
 	// Look calls fn with the leader's state, unless that is known to be rolled back.
 	Look    func(ctx context.Context, fn func(state.Reader) error) error
 	Propose func(ctx context.Context, cmd *record.Command) (*record.Result, error)
@@ -107,15 +104,20 @@ func (n *Notifier) Run(ctx context.Context) {
 	l := &leadership{Notifier: n, lanes: map[route]*lane{}, receivers: map[string]*receiver{}}
 	defer l.arrange(ctx, nil, nil)
 	for ctx.Err() == nil {
-		err := n.cfg.Look(ctx, func(r state.Reader) error { return l.follow(ctx, r) })
-		pause := feedPoll
-		if err != nil || len(l.lanes) == 0 {
-			pause = n.cfg.Idle
+		hasLanes := false
+		err := n.cfg.Look(ctx, func(r state.Reader) error {
+			err := l.follow(ctx, r)
+			hasLanes = len(l.lanes) > 0
+			return err
+		})
+		if err == nil && hasLanes {
+			AwaitCommit(ctx, n.cfg.Log, l.seen, len(l.lanes))
+			continue
 		}
 		if err != nil && ctx.Err() == nil {
 			n.cfg.Logger.Warn("background work failed; will try again", "step", "webhooks", "error", err)
 		}
-		sleep.OrWake(ctx, pause, n.wake)
+		sleep.OrWake(ctx, n.cfg.Idle, n.wake)
 	}
 }
 
