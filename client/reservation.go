@@ -53,7 +53,7 @@ func (r *reservation) extend(ctx context.Context, size int64) error {
 		// The put is registered in calls, so Close waits for this goroutine too.
 		r.put.client.calls.Go(func() { r.renewUntilEnded(context.WithoutCancel(ctx)) })
 	}
-	size = max(size, r.put.options.sizeHint, r.put.source.size())
+	size = max(size, r.put.knownSize())
 	r.refusal = r.request(ctx, size)
 	if r.refusal == nil {
 		r.held = size

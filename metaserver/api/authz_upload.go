@@ -28,7 +28,9 @@ func (d *decider) requireWriter(bucket string) error {
 // needsOfQuotaCheck lets every writer of the bucket reserve, because a policy may ask for what only the commit has, such
 // as tags. A part is excepted, because it is charged to another bucket than it names.
 func needsOfQuotaCheck(d *decider, action access.Action, q *pb.QuotaCheckRequest) error {
-	err := onFutureObject(d, action, q)
+	put := requestOn(action, q)
+	put.Facts = d.factsOfPrecondition(q.GetPrecondition())
+	err := d.withSomeEncryption(func() error { return d.require(put) })
 	if d.hidesUsage = isRefusal(err) && q.GetReservation() != nil && q.GetBucket() != protocol.GatewayBucket; d.hidesUsage {
 		return d.requireWriter(q.GetBucket())
 	}

@@ -115,7 +115,8 @@ func (x amount) toPB() *pb.Amount {
 	return &pb.Amount{Objects: x.objects, Bytes: x.bytes}
 }
 
-// CheckQuota returns QuotaExceeded if committing this object now would exceed the quota of its bucket or owner.
+// CheckQuota returns the error with which a commit of this object would be refused now: for its precondition, for a lock
+// in a bucket without object lock, or for the quota of its bucket or owner.
 func CheckQuota(r Reader, q *pb.QuotaCheckRequest, callerOwner string) (*pb.QuotaCheckAnswer, error) {
 	if err := validateObjectName(q.Bucket, q.Name); err != nil {
 		return nil, err
@@ -129,7 +130,7 @@ func CheckQuota(r Reader, q *pb.QuotaCheckRequest, callerOwner string) (*pb.Quot
 	}
 	a := readingApplier(r, cluster)
 	a.asked.access = &record.AccessCheck{Owner: callerOwner}
-	refusal := a.guardQuota(write{bucket: q.Bucket, name: q.Name, size: q.Size})
+	refusal := cmp.Or(a.guardPutOptions(q), a.guardQuota(write{bucket: q.Bucket, name: q.Name, size: q.Size}))
 	if bucket := q.Reservation.GetPartOf(); bucket != "" && refusal == nil {
 		a.asked.access.Buckets = []string{bucket}
 		refusal = a.guardLatePart(&pb.CommitRequest{Bucket: q.Bucket, Name: q.Name})
@@ -138,6 +139,21 @@ func CheckQuota(r Reader, q *pb.QuotaCheckRequest, callerOwner string) (*pb.Quot
 		return nil, err
 	}
 	return &pb.QuotaCheckAnswer{Version: VersionToPB(PresentVersion(cluster))}, nil
+}
+
+// guardPutOptions checks the precondition and the lock of a put that has yet to send its content.
+func (a *applier) guardPutOptions(q *pb.QuotaCheckRequest) error {
+	if q.Precondition != nil {
+		old := a.findObject(keyObject(q.Bucket, q.Name))
+		err := cmp.Or(validatePrecondition(q.Precondition), checkPrecondition(q.Precondition, old != nil, VersionFromPB(old.GetVersion())))
+		if err != nil {
+			return err
+		}
+	}
+	if q.Lock != nil && !a.bucketRow(q.Bucket).ObjectLock {
+		return noObjectLockError(q.Bucket)
+	}
+	return nil
 }
 
 // ScanByteQuotas calls fn for each quota on bytes that applies to a put: that of its bucket, and that of the bucket's

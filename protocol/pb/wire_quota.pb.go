@@ -9,11 +9,12 @@
 package pb
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -329,14 +330,17 @@ func (x *UsageAnswer) GetVersion() *Version {
 	return nil
 }
 
-// QuotaCheckRequest fails with quota-exceeded if a commit of this object would.
+// QuotaCheckRequest fails if a commit of this object would be refused for a quota, its precondition or its lock.
 type QuotaCheckRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Bucket string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	Name   string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Size   uint64                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
 	// If it is set, the leader also reserves the size for a running put. A size of 0 then checks nothing.
-	Reservation   *QuotaReservation `protobuf:"bytes,4,opt,name=reservation,proto3" json:"reservation,omitempty"`
+	Reservation *QuotaReservation `protobuf:"bytes,4,opt,name=reservation,proto3" json:"reservation,omitempty"`
+	// As in CommitRequest. Releases before 0.10 ignore both.
+	Precondition  *Precondition `protobuf:"bytes,5,opt,name=precondition,proto3" json:"precondition,omitempty"`
+	Lock          *LockChange   `protobuf:"bytes,6,opt,name=lock,proto3" json:"lock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -395,6 +399,20 @@ func (x *QuotaCheckRequest) GetSize() uint64 {
 func (x *QuotaCheckRequest) GetReservation() *QuotaReservation {
 	if x != nil {
 		return x.Reservation
+	}
+	return nil
+}
+
+func (x *QuotaCheckRequest) GetPrecondition() *Precondition {
+	if x != nil {
+		return x.Precondition
+	}
+	return nil
+}
+
+func (x *QuotaCheckRequest) GetLock() *LockChange {
+	if x != nil {
+		return x.Lock
 	}
 	return nil
 }
@@ -971,7 +989,7 @@ var File_wire_quota_proto protoreflect.FileDescriptor
 const file_wire_quota_proto_rawDesc = "" +
 	"\n" +
 	"\x10wire_quota.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\"8\n" +
+	"wire.proto\x1a\x0fwire_lock.proto\"8\n" +
 	"\x06Amount\x12\x18\n" +
 	"\aobjects\x18\x01 \x01(\x04R\aobjects\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\xbf\x03\n" +
@@ -997,12 +1015,14 @@ const file_wire_quota_proto_rawDesc = "" +
 	"\abuckets\x18\x01 \x03(\v2\x16.ashlar.v1.BucketUsageR\abuckets\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\x12\x1a\n" +
 	"\bcounting\x18\x03 \x01(\bR\bcounting\x12,\n" +
-	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\x92\x01\n" +
+	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xfa\x01\n" +
 	"\x11QuotaCheckRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x04R\x04size\x12=\n" +
-	"\vreservation\x18\x04 \x01(\v2\x1b.ashlar.v1.QuotaReservationR\vreservation\"e\n" +
+	"\vreservation\x18\x04 \x01(\v2\x1b.ashlar.v1.QuotaReservationR\vreservation\x12;\n" +
+	"\fprecondition\x18\x05 \x01(\v2\x17.ashlar.v1.PreconditionR\fprecondition\x12)\n" +
+	"\x04lock\x18\x06 \x01(\v2\x15.ashlar.v1.LockChangeR\x04lock\"e\n" +
 	"\x10QuotaReservation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04held\x18\x02 \x01(\x04R\x04held\x12\x14\n" +
@@ -1055,25 +1075,30 @@ func file_wire_quota_proto_rawDescGZIP() []byte {
 	return file_wire_quota_proto_rawDescData
 }
 
-var file_wire_quota_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
-var file_wire_quota_proto_goTypes = []any{
-	(*Amount)(nil),            // 0: ashlar.v1.Amount
-	(*BucketUsage)(nil),       // 1: ashlar.v1.BucketUsage
-	(*UsageRequest)(nil),      // 2: ashlar.v1.UsageRequest
-	(*UsageAnswer)(nil),       // 3: ashlar.v1.UsageAnswer
-	(*QuotaCheckRequest)(nil), // 4: ashlar.v1.QuotaCheckRequest
-	(*QuotaReservation)(nil),  // 5: ashlar.v1.QuotaReservation
-	(*QuotaCheckAnswer)(nil),  // 6: ashlar.v1.QuotaCheckAnswer
-	(*Limit)(nil),             // 7: ashlar.v1.Limit
-	(*OwnerUsage)(nil),        // 8: ashlar.v1.OwnerUsage
-	(*OwnerUsageRequest)(nil), // 9: ashlar.v1.OwnerUsageRequest
-	(*OwnerUsageAnswer)(nil),  // 10: ashlar.v1.OwnerUsageAnswer
-	(*RateLimitsRequest)(nil), // 11: ashlar.v1.RateLimitsRequest
-	(*RateLimitsAnswer)(nil),  // 12: ashlar.v1.RateLimitsAnswer
-	(*RateLimit)(nil),         // 13: ashlar.v1.RateLimit
-	(Level)(0),                // 14: ashlar.v1.Level
-	(*Version)(nil),           // 15: ashlar.v1.Version
-}
+var (
+	file_wire_quota_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+	file_wire_quota_proto_goTypes  = []any{
+		(*Amount)(nil),            // 0: ashlar.v1.Amount
+		(*BucketUsage)(nil),       // 1: ashlar.v1.BucketUsage
+		(*UsageRequest)(nil),      // 2: ashlar.v1.UsageRequest
+		(*UsageAnswer)(nil),       // 3: ashlar.v1.UsageAnswer
+		(*QuotaCheckRequest)(nil), // 4: ashlar.v1.QuotaCheckRequest
+		(*QuotaReservation)(nil),  // 5: ashlar.v1.QuotaReservation
+		(*QuotaCheckAnswer)(nil),  // 6: ashlar.v1.QuotaCheckAnswer
+		(*Limit)(nil),             // 7: ashlar.v1.Limit
+		(*OwnerUsage)(nil),        // 8: ashlar.v1.OwnerUsage
+		(*OwnerUsageRequest)(nil), // 9: ashlar.v1.OwnerUsageRequest
+		(*OwnerUsageAnswer)(nil),  // 10: ashlar.v1.OwnerUsageAnswer
+		(*RateLimitsRequest)(nil), // 11: ashlar.v1.RateLimitsRequest
+		(*RateLimitsAnswer)(nil),  // 12: ashlar.v1.RateLimitsAnswer
+		(*RateLimit)(nil),         // 13: ashlar.v1.RateLimit
+		Level(0),                  // 14: ashlar.v1.Level
+		(*Version)(nil),           // 15: ashlar.v1.Version
+		(*Precondition)(nil),      // 16: ashlar.v1.Precondition
+		(*LockChange)(nil),        // 17: ashlar.v1.LockChange
+	}
+)
+
 var file_wire_quota_proto_depIdxs = []int32{
 	0,  // 0: ashlar.v1.BucketUsage.quota:type_name -> ashlar.v1.Amount
 	0,  // 1: ashlar.v1.BucketUsage.total:type_name -> ashlar.v1.Amount
@@ -1089,17 +1114,19 @@ var file_wire_quota_proto_depIdxs = []int32{
 	1,  // 11: ashlar.v1.UsageAnswer.buckets:type_name -> ashlar.v1.BucketUsage
 	15, // 12: ashlar.v1.UsageAnswer.version:type_name -> ashlar.v1.Version
 	5,  // 13: ashlar.v1.QuotaCheckRequest.reservation:type_name -> ashlar.v1.QuotaReservation
-	15, // 14: ashlar.v1.QuotaCheckAnswer.version:type_name -> ashlar.v1.Version
-	7,  // 15: ashlar.v1.OwnerUsage.limit:type_name -> ashlar.v1.Limit
-	8,  // 16: ashlar.v1.OwnerUsageAnswer.owners:type_name -> ashlar.v1.OwnerUsage
-	15, // 17: ashlar.v1.RateLimitsRequest.known:type_name -> ashlar.v1.Version
-	13, // 18: ashlar.v1.RateLimitsAnswer.limits:type_name -> ashlar.v1.RateLimit
-	15, // 19: ashlar.v1.RateLimitsAnswer.changed:type_name -> ashlar.v1.Version
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	16, // 14: ashlar.v1.QuotaCheckRequest.precondition:type_name -> ashlar.v1.Precondition
+	17, // 15: ashlar.v1.QuotaCheckRequest.lock:type_name -> ashlar.v1.LockChange
+	15, // 16: ashlar.v1.QuotaCheckAnswer.version:type_name -> ashlar.v1.Version
+	7,  // 17: ashlar.v1.OwnerUsage.limit:type_name -> ashlar.v1.Limit
+	8,  // 18: ashlar.v1.OwnerUsageAnswer.owners:type_name -> ashlar.v1.OwnerUsage
+	15, // 19: ashlar.v1.RateLimitsRequest.known:type_name -> ashlar.v1.Version
+	13, // 20: ashlar.v1.RateLimitsAnswer.limits:type_name -> ashlar.v1.RateLimit
+	15, // 21: ashlar.v1.RateLimitsAnswer.changed:type_name -> ashlar.v1.Version
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_wire_quota_proto_init() }
@@ -1108,6 +1135,7 @@ func file_wire_quota_proto_init() {
 		return
 	}
 	file_wire_proto_init()
+	file_wire_lock_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

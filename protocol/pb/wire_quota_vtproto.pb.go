@@ -6,9 +6,10 @@ package pb
 
 import (
 	fmt "fmt"
+	io "io"
+
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
-	io "io"
 )
 
 const (
@@ -349,6 +350,26 @@ func (m *QuotaCheckRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Lock != nil {
+		size, err := m.Lock.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x32
+	}
+	if m.Precondition != nil {
+		size, err := m.Precondition.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x2a
 	}
 	if m.Reservation != nil {
 		size, err := m.Reservation.MarshalToSizedBufferVT(dAtA[:i])
@@ -1019,6 +1040,14 @@ func (m *QuotaCheckRequest) SizeVT() (n int) {
 		l = m.Reservation.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.Precondition != nil {
+		l = m.Precondition.SizeVT()
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Lock != nil {
+		l = m.Lock.SizeVT()
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1304,6 +1333,7 @@ func (m *Amount) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
+
 func (m *BucketUsage) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -1711,6 +1741,7 @@ func (m *BucketUsage) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
+
 func (m *UsageRequest) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -1849,6 +1880,7 @@ func (m *UsageRequest) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
+
 func (m *UsageAnswer) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2022,6 +2054,7 @@ func (m *UsageAnswer) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
+
 func (m *QuotaCheckRequest) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2170,6 +2203,78 @@ func (m *QuotaCheckRequest) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 5:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Precondition", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if m.Precondition == nil {
+				m.Precondition = &Precondition{}
+			}
+			if err := m.Precondition.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
+		case 6:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Lock", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if m.Lock == nil {
+				m.Lock = &LockChange{}
+			}
+			if err := m.Lock.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -2192,6 +2297,7 @@ func (m *QuotaCheckRequest) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
+
 func (m *QuotaReservation) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2348,6 +2454,7 @@ func (m *QuotaReservation) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
+
 func (m *QuotaCheckAnswer) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2467,6 +2574,7 @@ func (m *QuotaCheckAnswer) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
+
 func (m *Limit) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2613,6 +2721,7 @@ func (m *Limit) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
+
 func (m *OwnerUsage) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2789,6 +2898,7 @@ func (m *OwnerUsage) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
+
 func (m *OwnerUsageRequest) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2904,6 +3014,7 @@ func (m *OwnerUsageRequest) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
+
 func (m *OwnerUsageAnswer) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3041,6 +3152,7 @@ func (m *OwnerUsageAnswer) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
+
 func (m *RateLimitsRequest) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3128,6 +3240,7 @@ func (m *RateLimitsRequest) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
+
 func (m *RateLimitsAnswer) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3269,6 +3382,7 @@ func (m *RateLimitsAnswer) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
+
 func (m *RateLimit) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
