@@ -54,7 +54,7 @@ func TestLastReleaseReplaysTheJournal(t *testing.T) {
 	m.SetBinary(released)
 	m.Start("data")
 	for name, content := range contents {
-		if m.Run("cat", "docs/"+name) != content {
+		if m.Run("get", "docs/"+name, "-") != content {
 			t.Errorf("%s has changed", name)
 		}
 	}
