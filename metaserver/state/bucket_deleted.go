@@ -135,6 +135,9 @@ func (o ownVersions) beginAfter(v *pb.Version) bool {
 }
 
 func (a *applier) readOwnVersions(bucket string) ownVersions {
+	if row := a.bucketRow(bucket); row.FormerTrashed == 0 { // The usual case needs only this row.
+		return ownVersions{earlier: row.Returned.GetTenures()}
+	}
 	since := VersionFromPB(a.findDeletedBefore(bucket, a.version()).GetTenure().GetEnded())
 	if shown := a.findShownDeleted(bucket); shown != nil {
 		return ownVersions{since, tenuresOf(shown)}

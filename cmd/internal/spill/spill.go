@@ -58,7 +58,7 @@ func (t *Table) moveToDisk() (err error) {
 		return err
 	}
 	t.disk, err = table.OpenPebble(table.PebbleConfig{
-		Dir: filepath.Join(t.folder.Path, "rows"), Create: true, Key: atrest.NewKey(), CacheBytes: maxCache, MemTableBytes: maxMemory / 4,
+		Dir: filepath.Join(t.folder.Path, "rows"), Create: true, Key: atrest.NewKey(), CacheBytes: maxCache, MemTableBytes: maxMemory,
 	})
 	if err != nil {
 		return err

@@ -172,9 +172,9 @@ func (r *Reader) checkPageCopies(ctx context.Context, bucket string, report func
 		return report(repairable(bad.damage, "`ashlar export --verify 100`"))
 	}
 	return r.walk(ctx, bucket, walker{
-		read:    func(ctx context.Context, p page) ([]byte, error) { return r.comparePageCopies(ctx, p, found) },
-		entry:   func(Entry) error { return nil },
-		damaged: func(error) error { return nil },
+		read:     func(ctx context.Context, p page) ([]byte, error) { return r.comparePageCopies(ctx, p, found) },
+		readsAll: true,
+		damaged:  func(error) error { return nil },
 	})
 }
 

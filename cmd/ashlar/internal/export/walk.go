@@ -23,8 +23,9 @@ type walker struct {
 	enters func(page) bool
 	// skipped gets the other pages. visited gets an intact page after everything below it.
 	skipped, visited func(page) error
-	// entry may be nil. Only index pages are read then.
-	entry func(Entry) error
+	// entry may be nil. Only index pages are parsed then, and the others are read only with readsAll.
+	entry    func(Entry) error
+	readsAll bool
 	// damaged gets the error of a page without an intact copy. By default, that ends the walk.
 	damaged func(error) error
 
@@ -65,7 +66,7 @@ func (w *walker) walk(ctx context.Context, pages []page) error {
 	return nil
 }
 
-func (w *walker) reads(p page) bool { return p.Height > 0 || w.entry != nil }
+func (w *walker) reads(p page) bool { return p.Height > 0 || w.entry != nil || w.readsAll }
 
 func (w *walker) visit(ctx context.Context, p page, ahead *readAhead) (err error) {
 	var data []byte
@@ -75,6 +76,8 @@ func (w *walker) visit(ctx context.Context, p page, ahead *readAhead) (err error
 	}
 	if err == nil && p.Height > 0 {
 		children, err = w.export.parseIndex(p, data)
+	}
+	if p.Height > 0 || w.entry == nil {
 		data = nil
 	}
 	if err != nil {

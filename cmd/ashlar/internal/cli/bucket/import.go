@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/restore"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
@@ -117,7 +118,8 @@ func ImportCommand(a *app.App) *cobra.Command {
 	flags.BoolVar(&f.allKeys, "all-keys", false, "like --keys, if only some buckets are named; it restores the keys of the whole cluster")
 	flags.BoolVar(&f.acceptOldKeys, "accept-old-keys", false, "with --keys, restore keys and rights that may have been revoked after their export")
 	flags.StringVar(&f.into, "into", "", "`name` of the bucket here, if it differs from that of the one source bucket")
-	flags.IntVar(&m.Parallel, "parallel", s3.DefaultImportParallel, "copy this many objects at once")
+	flags.IntVar(&m.Parallel, "parallel", 0,
+		fmt.Sprintf("copy this many objects at once (default: %d, or %d from an export)", s3.DefaultImportParallel, restore.DefaultParallel))
 	flags.BoolVar(&m.DryRun, "dry-run", false, "only count what would be copied, and list what would be skipped, or replaced from an export")
 	flags.BoolVar(&m.Verify, "verify", false, "copy nothing; read every version on both sides, list the differences, and record them for ashlar doctor")
 	flags.BoolVar(&m.Quick, "quick", false, "do not look for changed tags and locks of versions that are here already")

@@ -61,7 +61,7 @@ func (f *importFlags) importExport(cmd *cobra.Command, a *app.App, arg string, m
 	}
 	defer files.Close()
 	cfg := restore.Config{
-		Export: r, Places: places, Parallel: cmp.Or(m.Parallel, s3.DefaultImportParallel), DryRun: m.DryRun, Overwrite: m.Overwrite,
+		Export: r, Places: places, Parallel: cmp.Or(m.Parallel, restore.DefaultParallel), DryRun: m.DryRun, Overwrite: m.Overwrite,
 		SkipFailed: m.SkipFailed, AcceptWiderAccess: f.acceptWiderAccess, AllowUnencrypted: m.AllowUnencrypted,
 		Keys: f.keys || f.allKeys, AllKeys: f.allKeys, AcceptOldKeys: f.acceptOldKeys, Match: f.match,
 	}

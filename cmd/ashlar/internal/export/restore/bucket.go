@@ -9,14 +9,15 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
+
+// DefaultParallel is the number of names that are imported at once. Their commits share the syncs of the Raft log.
+const DefaultParallel = 32
 
 // maxQueuedVersions bounds the versions of one name that wait for their commit.
 const maxQueuedVersions = 256
@@ -103,8 +104,17 @@ func isEmpty(entries iter.Seq2[export.Entry, error]) bool {
 func (b *bucket) copyVersions(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	var group errgroup.Group
-	group.SetLimit(b.Parallel)
+	var workers sync.WaitGroup
+	histories := make(chan *history)
+	for range b.Parallel { // A new goroutine for each name would have to grow its stack again.
+		workers.Go(func() {
+			for h := range histories {
+				if err := h.restore(ctx); err != nil {
+					cancel(err)
+				}
+			}
+		})
+	}
 	name, queue := "", make(chan *export.Entry)
 	listed, isWhole := int64(0), b.prefixes[0] == ""
 	for _, prefix := range b.prefixes {
@@ -123,13 +133,7 @@ func (b *bucket) copyVersions(ctx context.Context) error {
 			if listed++; e.Name != name {
 				close(queue)
 				name, queue = e.Name, make(chan *export.Entry, maxQueuedVersions)
-				h := &history{bucket: b, object: name, queue: queue}
-				group.Go(func() error {
-					if err := h.restore(ctx); err != nil {
-						cancel(err)
-					}
-					return nil
-				})
+				histories <- &history{bucket: b, object: name, queue: queue}
 			}
 			select {
 			case queue <- &e:
@@ -138,7 +142,9 @@ func (b *bucket) copyVersions(ctx context.Context) error {
 		}
 	}
 	close(queue)
-	if err := cmp.Or(group.Wait(), context.Cause(ctx)); err != nil || !isWhole {
+	close(histories)
+	workers.Wait()
+	if err := context.Cause(ctx); err != nil || !isWhole {
 		return err
 	}
 	if err := checkCount(b.exported, listed); err != nil {
