@@ -30,7 +30,7 @@ func (d *massDeletes) watchGarbage(pause time.Duration, compact func() bool) {
 	var seen, flushed, busyLooks uint64
 	sinceFlush := mostBusyLooks     // in looks
 	tried := uint64(math.MaxUint64) // the estimate before the last whole pass; one that has freed nothing is not repeated
-	for sleep.For(d.life, pause) {
+	for sleep.ToTick(d.life, pause) {
 		if d.dead.health.failure() != nil {
 			continue
 		}
