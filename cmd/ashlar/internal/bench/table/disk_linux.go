@@ -22,8 +22,18 @@ func findDevice(dir string) (string, error) {
 // countWritten syncs the file system of dir, and returns the bytes that all programs have written to its device so far.
 // It returns 0 if that is not known.
 func countWritten(dir string) uint64 {
-	// See Documentation/block/stat.rst of Linux.
 	const writeSectors, sectorSize = 6, 512
+	return readDeviceStat(dir, writeSectors) * sectorSize
+}
+
+// countFlushes is like countWritten for the flushes of the device's write cache.
+func countFlushes(dir string) uint64 {
+	const flushes = 15
+	return readDeviceStat(dir, flushes)
+}
+
+// readDeviceStat returns one of the fields that Documentation/block/stat.rst of Linux describes.
+func readDeviceStat(dir string, field int) uint64 {
 	device, err := findDevice(dir)
 	if err != nil {
 		return 0
@@ -38,11 +48,11 @@ func countWritten(dir string) uint64 {
 	}
 	stat, _ := os.ReadFile(filepath.Join(device, "stat"))
 	fields := strings.Fields(string(stat))
-	if len(fields) <= writeSectors {
+	if len(fields) <= field {
 		return 0
 	}
-	sectors, _ := strconv.ParseUint(fields[writeSectors], 10, 54)
-	return sectors * sectorSize
+	count, _ := strconv.ParseUint(fields[field], 10, 54)
+	return count
 }
 
 // lacksJournal reports whether dir is on ext4 without a journal.

@@ -43,6 +43,9 @@ const diskWorkers = 16
 // operations lists the benchmark operations that appear in the printed tables.
 var operations = []string{bench.OpPut, bench.OpGet, bench.OpMultipart, bench.OpRange, bench.OpMix, bench.OpList, bench.OpDelete}
 
+// allOperations is the default of --ops.
+var allOperations = slices.Concat(operations, listJobs())
+
 // shortForm has the defaults of --short.
 var shortForm = map[string]string{"rounds": "1", "duration": "1s", "objects": "2000", "working-set": "256MiB"}
 
@@ -73,12 +76,13 @@ func parsePlan(args []string, log io.Writer) (*plan, error) {
 			p.programs[s.program] = flags.String(s.program, s.program, "`path` of this program")
 		}
 	}
+	usual := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return strings.HasSuffix(name, before) })
 	short := flags.Bool("short", false, "one round of 1s, with 2000 objects and a working set of 256MiB")
-	names := flags.StringSlice("stores", all, "`names` of the stores")
-	sizes := flags.StringSlice("size", []string{"4KiB", "64KiB", "1MiB", "32MiB"}, "`sizes` of objects, for put and get")
+	names := flags.StringSlice("stores", usual, "`names` of the stores")
+	sizes := flags.StringSlice("size", []string{"4KiB", "64KiB", "128KiB", "256KiB", "1MiB", "32MiB"}, "`sizes` of objects, for put and get")
 	large := flags.String("large-size", "128MiB", "`size` of objects, for multipart and range")
 	set := flags.String("working-set", "1GiB", "largest total `size` of the up to 64 objects that are read in turn")
-	flags.StringSliceVar(&p.Ops, "ops", operations, "`operations`")
+	flags.StringSliceVar(&p.Ops, "ops", allOperations, "`operations`")
 	flags.IntSliceVar(&p.Concurrency, "concurrency", []int{1, 16}, "`workers`, for put, get, range and mix")
 	flags.IntVar(&p.Objects, "objects", 1_000_000, "`number` of objects, for list and delete, which run in the first round only")
 	flags.IntVar(&p.rounds, "rounds", 3, "`number` of rounds")
@@ -109,7 +113,7 @@ func parsePlan(args []string, log io.Writer) (*plan, error) {
 	if p.rounds < 1 || p.Objects < 1 || p.Duration <= 0 || p.timeout <= 0 || len(*sizes) == 0 || len(p.Concurrency) == 0 || slices.Min(p.Concurrency) < 1 {
 		return nil, errors.New("--rounds, --objects, --duration, --timeout, --size and --concurrency must be above 0")
 	}
-	return p, errors.Join(checkNames("--ops", p.Ops, operations), checkNames("--stores", *names, all), p.parseSizes(*sizes, *large, *set), p.findStores(*names))
+	return p, errors.Join(checkNames("--ops", p.Ops, allOperations), checkNames("--stores", *names, all), p.parseSizes(*sizes, *large, *set), p.findStores(*names))
 }
 
 func checkNames(flag string, names, known []string) error {
@@ -228,6 +232,9 @@ func keepLarge(o bench.Options) bench.Options {
 }
 
 func describeResult(r bench.Result) string {
+	if i := slices.IndexFunc(jobs, func(j job) bool { return j.op == r.Name }); i >= 0 {
+		return jobs[i].title + ": " + formatFigure(jobs[i].figure(r))
+	}
 	if r.Size >= 1<<20 {
 		return fmt.Sprintf("%s %s, %d at once: %.0f MB/s, %.1f CPU s per GB", r.Name, formatSize(r.Size), r.Concurrency, r.MBps, r.ServerCPUPerGB)
 	}
@@ -261,9 +268,11 @@ func (t *table) measureStore(ctx context.Context, s store, o bench.Options, each
 		Processes: p, program: *t.programs[s.program], drives: s.drives,
 		minioIP: t.minioIP.String(), compression: t.compression, mounts: t.mounts,
 	}
+	flushed := countFlushes(dir)
 	if o.S3, err = s.open(ctx, l); err != nil {
 		return report, err
 	}
+	b := &bed{launch: l, store: s, options: o, startFlushes: countFlushes(dir) - flushed}
 	o.S3.SignsBodies = t.signsBodies
 	if s.codesWrites() || s.isAshlar() && t.compression != "" {
 		c, err := l.setUpBucket(ctx, s)
@@ -274,7 +283,17 @@ func (t *table) measureStore(ctx context.Context, s store, o bench.Options, each
 		o.Settle = func(ctx context.Context) error { return awaitParityChecks(ctx, c) }
 	}
 	o.ServerPIDs, o.Keep, o.CountWritten = p.PIDs(), true, func() uint64 { return countWritten(dir) }
-	return bench.Run(ctx, o, each)
+	// A server must be idle before it gets any load, and the other jobs would add to the peak of its memory.
+	first, err := b.runJobs(ctx, jobs[:idleJobs], each)
+	if err == nil {
+		report, err = bench.Run(ctx, o, each)
+	}
+	var last []bench.Result
+	if err == nil {
+		last, err = b.runJobs(ctx, jobs[idleJobs:], each)
+	}
+	report.Results = slices.Concat(first, report.Results, last)
+	return report, err
 }
 
 // removeFolders leaves only the files that are directly in dir.

@@ -25,6 +25,8 @@ const (
 	bucket = "table"
 	// parityShards is M of every code K+M, so all stores with several drives survive the loss of two drives.
 	parityShards = 2
+	// before is the program of an earlier Ashlar, and ends the names of its stores.
+	before = "before"
 )
 
 // store is an object store configuration to benchmark. Each has a column in the result tables.
@@ -47,8 +49,10 @@ var stores = []store{
 	{"seaweedfs", "SeaweedFS", "weed", nil, startSeaweedFS, 3, false},
 	{"server", "`ashlar server`", "ashlar", []string{"minio1"}, startServer, 4, false},
 	{"server2+2", "`ashlar server`", "ashlar", []string{"minio1"}, startServer, 4, true},
+	{"server-before", "before", before, []string{"minio1"}, startServer, 4, false},
 	{"minio1", "MinIO, 1 process", "minio", nil, startMinIOAlone, 4, false},
 	{"server1", "`ashlar server`, 1 folder", "ashlar", []string{"minio1x1"}, startServer, 1, false},
+	{"server1-before", "before, 1 folder", before, []string{"minio1x1"}, startServer, 1, false},
 	{"minio1x1", "MinIO, 1 folder", "minio", nil, startMinIOAlone, 1, false},
 	{"ashlar4+2", "Ashlar, 10 processes", "ashlar", []string{"minio6"}, startCluster, 6, true},
 	{"minio6", "MinIO, 6 processes", "minio", nil, startMinIOCluster, 6, true},
@@ -56,7 +60,7 @@ var stores = []store{
 	{"minio1x6", "MinIO, 1 process", "minio", nil, startMinIOAlone, 6, true},
 }
 
-func (s store) isAshlar() bool { return s.program == "ashlar" }
+func (s store) isAshlar() bool { return s.program == "ashlar" || s.program == before }
 
 func (s store) codesWrites() bool { return s.isAshlar() && s.onlyLarge }
 

@@ -29,9 +29,9 @@ type row struct {
 	title string
 	// figures are shown side by side in each cell.
 	figures []figure
-	// isRate and isCPU mark the rows of throughput and of CPU time, which also show ratios between stores. ofAshlar
+	// isRate and isCost mark the rows of throughput and of CPU or other costs, which also show ratios between stores. ofAshlar
 	// marks a row that is empty for other stores.
-	isRate, isCPU, ofAshlar bool
+	isRate, isCost, ofAshlar bool
 	// isPeak rows have the highest figure of the rounds, and not the median.
 	isPeak bool
 }
@@ -87,19 +87,20 @@ func listRows(o bench.Options, disk float64) (rows []row) {
 		if op == bench.OpMultipart {
 			name, workers = "multipart upload", one
 		}
-		add(op, row{title: name + ", " + unit, figures: figuresOf(op, size, workers, field), isCPU: unit == cpu})
+		add(op, row{title: name + ", " + unit, figures: figuresOf(op, size, workers, field), isCost: unit == cpu})
 	}
 	largest, cpuOf := slices.Max(o.Sizes), func(r bench.Result) float64 { return r.ServerCPUPerGB }
-	if largest != bench.MixSize && slices.Contains(o.Sizes, bench.MixSize) {
-		addCost(cpu, bench.OpPut, bench.MixSize, cpuOf)
+	costed := slices.DeleteFunc(slices.Clone(o.Sizes), func(size int) bool {
+		isMedium := bench.MixSize <= size && size <= besideSize
+		return !isMedium && size != largest
+	})
+	for _, size := range costed {
+		addCost(cpu, bench.OpPut, size, cpuOf)
 	}
-	addCost(cpu, bench.OpPut, largest, cpuOf)
 	addCost(cpu, bench.OpMultipart, o.LargeSize, cpuOf)
 	addCost(cpu, bench.OpGet, largest, cpuOf)
-	for _, size := range o.Sizes {
-		if size == bench.MixSize || size == largest {
-			addCost(written, bench.OpPut, size, func(r bench.Result) float64 { return r.WrittenPerByte })
-		}
+	for _, size := range costed {
+		addCost(written, bench.OpPut, size, func(r bench.Result) float64 { return r.WrittenPerByte })
 	}
 	addCost(written, bench.OpMultipart, o.LargeSize, func(r bench.Result) float64 { return r.WrittenPerByte })
 	if disk > 0 {
@@ -150,7 +151,7 @@ func (t *table) listRatios(r row, s store, rivals []string) []float64 {
 func (t *table) format() string {
 	var tables, codes []string
 	if usual := t.selectStores(func(s store) bool { return !s.onlyLarge }); len(usual) > 0 {
-		tables = append(tables, t.formatTable("S3", usual, append(listRows(t.Options, median(t.disk)), peakRow)))
+		tables = append(tables, t.formatTable("S3", usual, slices.Concat(listRows(t.Options, median(t.disk)), listJobRows(t.Ops), []row{peakRow})))
 	}
 	for _, s := range t.selectStores(func(s store) bool { return s.onlyLarge && t.reports[s.name] != nil }) {
 		if code := s.code(); !slices.Contains(codes, code) {
@@ -203,7 +204,7 @@ func (t *table) formatTable(corner string, stores []store, rows []row) string {
 			if !r.ofAshlar || s.isAshlar() {
 				cell = formatCell(t.listFigures(r, s.name), formatFigure)
 			}
-			if r.isRate && len(rivals) > 0 || r.isCPU && len(rivals) == 1 {
+			if r.isRate && len(rivals) > 0 || r.isCost && len(rivals) == 1 {
 				ratio = formatCell(t.listRatios(r, s, rivals), func(x float64) string { return fmt.Sprintf("%.2f", x) })
 			}
 			figures, ratios = append(figures, cell), append(ratios, ratio)

@@ -61,7 +61,7 @@ func TestCommandLines(t *testing.T) {
 		return parsePlan(append([]string{"--ashlar", program, "--minio", filepath.Join(t.TempDir(), "absent")}, strings.Fields(line)...), io.Discard)
 	}
 	p, err := parse("--stores server --objects 7 --short")
-	if err != nil || p.rounds != 1 || p.Objects != 7 || p.Duration != time.Second || p.SetSize != 256<<20 || len(p.Sizes) != 4 || len(p.stores) != 1 {
+	if err != nil || p.rounds != 1 || p.Objects != 7 || p.Duration != time.Second || p.SetSize != 256<<20 || len(p.Sizes) != 6 || len(p.stores) != 1 {
 		t.Errorf("got %+v, %v", p, err)
 	}
 	for line, want := range map[string]string{
@@ -117,6 +117,11 @@ func TestRealStores(t *testing.T) {
 	const ofCodes = 2 * 4 // put, put with its surveys, get and multipart
 	if len(rates) != len(operations)+ofCodes || strings.Contains(strings.Join(rates, ""), "| - |") {
 		t.Errorf("a rate is missing:\n%s", &out)
+	}
+	for _, j := range jobs {
+		if !strings.Contains(out.String(), j.title) {
+			t.Errorf("the row of %s is missing:\n%s", j.op, &out)
+		}
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("left %v, %v", left, err)
