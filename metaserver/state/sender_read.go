@@ -1,8 +1,10 @@
 package state
 
 import (
+	"cmp"
 	"strings"
 
+	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -18,6 +20,38 @@ func readSender(r Reader, number uint64) (*pb.Sender, error) {
 	sender := &pb.Sender{}
 	_, err := load(r, keySender(number), sender)
 	return sender, err
+}
+
+// AddSenders sets By and EndedBy in the descriptions of objects, versions, delete markers and trashed objects that were
+// read from r. They stay nil where no sender is recorded.
+func AddSenders(r Reader, infos ...*pb.ObjectInfo) error {
+	for _, info := range infos {
+		o, err := findDescribed(r, info)
+		if err != nil {
+			return err
+		}
+		if info.By, err = readSender(r, o.GetBy()); err != nil {
+			return err
+		}
+		if info.EndedBy, err = readSender(r, o.GetEndedBy()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// findDescribed returns the row that info describes, or nil.
+func findDescribed(r Reader, info *pb.ObjectInfo) (*record.Object, error) {
+	version := VersionFromPB(info.Version)
+	first := VersionFromPB(cmp.Or(info.First, info.Version))
+	for _, key := range [][]byte{keyObject(info.Bucket, info.Name), keyOfVersion(tableHistory, info.Bucket, info.Name, first)} {
+		o := &record.Object{}
+		if _, err := load(r, key, o); err != nil || VersionFromPB(o.Version) == version {
+			return o, err
+		}
+	}
+	s, err := findSpan(r, info.Bucket, info.Name, version)
+	return s.GetObject(), err
 }
 
 // resolveSender returns the sender that an id or a name stands for. It looks for a name among the senders of owner, and

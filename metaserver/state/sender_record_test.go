@@ -53,6 +53,34 @@ func TestSendersAreFoundByKeyUserAndRole(t *testing.T) {
 	u.wantRefused(protocol.NotFound, `"desk"`, at, "desk")
 }
 
+func TestAddSenders(t *testing.T) {
+	u := newUndoTest(t, withBoth)
+	u.put("desk", "a", "1")
+	u.send("operator", purgeCommand("docs", "a", u.put("laptop", "a", "2")))
+	u.remove("laptop", "a")
+	u.put("operator", "a", "3")
+	versions, err := state.ListVersions(u.table, &pb.VersionListRequest{Bucket: "docs"})
+	trash, errTrash := state.ListTrash(u.table, &pb.TrashListRequest{Bucket: "docs"})
+	if err != nil || errTrash != nil {
+		t.Fatal(err, errTrash)
+	}
+	infos := append(versions.Versions, trash.Objects[0].Object)
+	if err := state.AddSenders(u.table, infos...); err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, info := range infos {
+		text := info.By.Names[0].Name
+		for _, name := range info.EndedBy.GetNames() {
+			text += " until " + name.Name
+		}
+		got = append(got, text)
+	}
+	if want := "operator, laptop until operator, desk until laptop, laptop until operator"; strings.Join(got, ", ") != want {
+		t.Errorf("the senders are %q, not %q", got, want)
+	}
+}
+
 func TestARevokedKeyKeepsItsName(t *testing.T) {
 	u := newUndoTest(t, withVersions)
 	at := u.now()

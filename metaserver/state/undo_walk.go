@@ -115,14 +115,17 @@ func (w undoWalk) visit(p period) {
 func (w undoWalk) visitBeginning(p period, left *record.Object) {
 	w.judge(nameChange{Change: p.begun, left: left, asOf: p.asOf})
 	w.Change = p.begun.Version
-	w.NeedsObject = p.followsObject && w.history.byVersions
+	w.NeedsObject = p.followsObject
 }
 
-// checkLink notices if the object that the last change has ended is missing, because p is not its period.
+// checkLink notices if versions are missing between the last change and p. That matters if the last change has ended
+// one of them, or if the senders have ended p: then nobody knows who has changed the name after them.
 func (w undoWalk) checkLink(p period) {
 	ended := VersionFromPB(p.ended.GetVersion())
 	isLinked := ended == VersionFromPB(w.Change) && !p.object.GetDeleteMarker()
-	isMissing := w.NeedsObject && !isLinked && w.step.m.enforces(UndoNeedsLink)
+	endedByThem := p.object != nil && !p.object.DeleteMarker && !w.step.isOld(p.ended) && w.step.isTheirs(p.ended.By)
+	needsLink := w.NeedsObject || endedByThem
+	isMissing := w.history.byVersions && needsLink && !isLinked && w.step.m.enforces(UndoNeedsLink)
 	w.NeedsObject = false
 	switch {
 	case w.IsDone || !isMissing || w.isSkipped(ended):

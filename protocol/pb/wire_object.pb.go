@@ -627,8 +627,10 @@ type LookupRequest struct {
 	At *Version `protobuf:"bytes,80,opt,name=at,proto3" json:"at,omitempty"`
 	// The caller never takes the bytes of an object with protocol.EncryptedKey for its content. Others are refused such objects.
 	KnowsEncrypted bool `protobuf:"varint,330,opt,name=knows_encrypted,json=knowsEncrypted,proto3" json:"knows_encrypted,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Asks for ObjectInfo.by and ended_by.
+	WithSenders   bool `protobuf:"varint,1400,opt,name=with_senders,json=withSenders,proto3" json:"with_senders,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LookupRequest) Reset() {
@@ -752,6 +754,13 @@ func (x *LookupRequest) GetKnowsEncrypted() bool {
 	return false
 }
 
+func (x *LookupRequest) GetWithSenders() bool {
+	if x != nil {
+		return x.WithSenders
+	}
+	return false
+}
+
 type ObjectInfo struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Bucket       string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
@@ -791,8 +800,11 @@ type ObjectInfo struct {
 	Code uint32 `protobuf:"varint,100,opt,name=code,proto3" json:"code,omitempty"`
 	// Only in the response to a lookup: the midnight from which lifecycle rules count its days, if its date says an earlier one.
 	AgesFromUnixMs int64 `protobuf:"varint,1190,opt,name=ages_from_unix_ms,json=agesFromUnixMs,proto3" json:"ages_from_unix_ms,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Only on request: who has stored it, and who has replaced or deleted it. They are recorded from feature level 10 on.
+	By            *Sender `protobuf:"bytes,1400,opt,name=by,proto3" json:"by,omitempty"`
+	EndedBy       *Sender `protobuf:"bytes,1401,opt,name=ended_by,json=endedBy,proto3" json:"ended_by,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ObjectInfo) Reset() {
@@ -991,6 +1003,20 @@ func (x *ObjectInfo) GetAgesFromUnixMs() int64 {
 		return x.AgesFromUnixMs
 	}
 	return 0
+}
+
+func (x *ObjectInfo) GetBy() *Sender {
+	if x != nil {
+		return x.By
+	}
+	return nil
+}
+
+func (x *ObjectInfo) GetEndedBy() *Sender {
+	if x != nil {
+		return x.EndedBy
+	}
+	return nil
 }
 
 type Copy struct {
@@ -1571,7 +1597,9 @@ type VersionListRequest struct {
 	Level      Level                  `protobuf:"varint,6,opt,name=level,proto3,enum=ashlar.v1.Level" json:"level,omitempty"`
 	MinVersion *Version               `protobuf:"bytes,7,opt,name=min_version,json=minVersion,proto3" json:"min_version,omitempty"`
 	// If set, the page begins with the older versions of the name after.
-	AfterId       string `protobuf:"bytes,8,opt,name=after_id,json=afterId,proto3" json:"after_id,omitempty"`
+	AfterId string `protobuf:"bytes,8,opt,name=after_id,json=afterId,proto3" json:"after_id,omitempty"`
+	// As in LookupRequest.
+	WithSenders   bool `protobuf:"varint,1400,opt,name=with_senders,json=withSenders,proto3" json:"with_senders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1660,6 +1688,13 @@ func (x *VersionListRequest) GetAfterId() string {
 		return x.AfterId
 	}
 	return ""
+}
+
+func (x *VersionListRequest) GetWithSenders() bool {
+	if x != nil {
+		return x.WithSenders
+	}
+	return false
 }
 
 type VersionListAnswer struct {
@@ -2368,7 +2403,7 @@ var File_wire_object_proto protoreflect.FileDescriptor
 const file_wire_object_proto_rawDesc = "" +
 	"\n" +
 	"\x11wire_object.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x15wire_attributes.proto\x1a\x11wire_import.proto\x1a\x0fwire_lock.proto\x1a\x11wire_stripe.proto\"\xac\a\n" +
+	"wire.proto\x1a\x15wire_attributes.proto\x1a\x11wire_import.proto\x1a\x0fwire_lock.proto\x1a\x11wire_stripe.proto\x1a\x0fwire_undo.proto\"\xac\a\n" +
 	"\rCommitRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x12\n" +
@@ -2422,7 +2457,7 @@ const file_wire_object_proto_rawDesc = "" +
 	"\x04hold\x18\x01 \x01(\fR\x04hold\":\n" +
 	"\n" +
 	"HoldAnswer\x12,\n" +
-	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xb3\x03\n" +
+	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xd7\x03\n" +
 	"\rLookupRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
@@ -2440,7 +2475,9 @@ const file_wire_object_proto_rawDesc = "" +
 	" \x01(\tR\tversionId\x12\x18\n" +
 	"\amarkers\x18\v \x01(\bR\amarkers\x12\"\n" +
 	"\x02at\x18P \x01(\v2\x12.ashlar.v1.VersionR\x02at\x12(\n" +
-	"\x0fknows_encrypted\x18\xca\x02 \x01(\bR\x0eknowsEncrypted\"\xda\x06\n" +
+	"\x0fknows_encrypted\x18\xca\x02 \x01(\bR\x0eknowsEncrypted\x12\"\n" +
+	"\fwith_senders\x18\xf8\n" +
+	" \x01(\bR\vwithSenders\"\xad\a\n" +
 	"\n" +
 	"ObjectInfo\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
@@ -2477,7 +2514,11 @@ const file_wire_object_proto_rawDesc = "" +
 	"acl_hidden\x18\xc9\x01 \x01(\bR\taclHidden\x12\x1a\n" +
 	"\bimported\x18F \x01(\bR\bimported\x12\x12\n" +
 	"\x04code\x18d \x01(\rR\x04code\x12*\n" +
-	"\x11ages_from_unix_ms\x18\xa6\t \x01(\x03R\x0eagesFromUnixMs\"e\n" +
+	"\x11ages_from_unix_ms\x18\xa6\t \x01(\x03R\x0eagesFromUnixMs\x12\"\n" +
+	"\x02by\x18\xf8\n" +
+	" \x01(\v2\x11.ashlar.v1.SenderR\x02by\x12-\n" +
+	"\bended_by\x18\xf9\n" +
+	" \x01(\v2\x11.ashlar.v1.SenderR\aendedBy\"e\n" +
 	"\x04Copy\x12\x14\n" +
 	"\x05block\x18\x01 \x01(\rR\x05block\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\rR\x04node\x12\x18\n" +
@@ -2531,7 +2572,7 @@ const file_wire_object_proto_rawDesc = "" +
 	"\x16modified_since_unix_ms\x18\f \x01(\x03H\x00R\x13modifiedSinceUnixMs\x88\x01\x01\x12:\n" +
 	"\x17modified_before_unix_ms\x18\r \x01(\x03H\x01R\x14modifiedBeforeUnixMs\x88\x01\x01B\x19\n" +
 	"\x17_modified_since_unix_msB\x1a\n" +
-	"\x18_modified_before_unix_ms\"\x86\x02\n" +
+	"\x18_modified_before_unix_ms\"\xaa\x02\n" +
 	"\x12VersionListRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x1c\n" +
@@ -2541,7 +2582,9 @@ const file_wire_object_proto_rawDesc = "" +
 	"\x05level\x18\x06 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x123\n" +
 	"\vmin_version\x18\a \x01(\v2\x12.ashlar.v1.VersionR\n" +
 	"minVersion\x12\x19\n" +
-	"\bafter_id\x18\b \x01(\tR\aafterId\"\xe5\x01\n" +
+	"\bafter_id\x18\b \x01(\tR\aafterId\x12\"\n" +
+	"\fwith_senders\x18\xf8\n" +
+	" \x01(\bR\vwithSenders\"\xe5\x01\n" +
 	"\x11VersionListAnswer\x121\n" +
 	"\bversions\x18\x01 \x03(\v2\x15.ashlar.v1.ObjectInfoR\bversions\x12\x1a\n" +
 	"\bprefixes\x18\x02 \x03(\tR\bprefixes\x12\x12\n" +
@@ -2648,8 +2691,9 @@ var file_wire_object_proto_goTypes = []any{
 	(*Version)(nil),            // 36: ashlar.v1.Version
 	(Level)(0),                 // 37: ashlar.v1.Level
 	(*ObjectLock)(nil),         // 38: ashlar.v1.ObjectLock
-	(*LockRefusal)(nil),        // 39: ashlar.v1.LockRefusal
-	(*Holder)(nil),             // 40: ashlar.v1.Holder
+	(*Sender)(nil),             // 39: ashlar.v1.Sender
+	(*LockRefusal)(nil),        // 40: ashlar.v1.LockRefusal
+	(*Holder)(nil),             // 41: ashlar.v1.Holder
 }
 var file_wire_object_proto_depIdxs = []int32{
 	25, // 0: ashlar.v1.CommitRequest.call:type_name -> ashlar.v1.Call
@@ -2683,41 +2727,43 @@ var file_wire_object_proto_depIdxs = []int32{
 	32, // 28: ashlar.v1.ObjectInfo.attributes:type_name -> ashlar.v1.Attributes
 	36, // 29: ashlar.v1.ObjectInfo.first:type_name -> ashlar.v1.Version
 	38, // 30: ashlar.v1.ObjectInfo.lock:type_name -> ashlar.v1.ObjectLock
-	7,  // 31: ashlar.v1.LookupAnswer.object:type_name -> ashlar.v1.ObjectInfo
-	28, // 32: ashlar.v1.LookupAnswer.blocks:type_name -> ashlar.v1.Blocks
-	8,  // 33: ashlar.v1.LookupAnswer.copies:type_name -> ashlar.v1.Copy
-	36, // 34: ashlar.v1.LookupAnswer.version:type_name -> ashlar.v1.Version
-	36, // 35: ashlar.v1.LookupAnswer.at:type_name -> ashlar.v1.Version
-	37, // 36: ashlar.v1.ListRequest.level:type_name -> ashlar.v1.Level
-	36, // 37: ashlar.v1.ListRequest.min_version:type_name -> ashlar.v1.Version
-	36, // 38: ashlar.v1.ListRequest.at:type_name -> ashlar.v1.Version
-	7,  // 39: ashlar.v1.ListAnswer.objects:type_name -> ashlar.v1.ObjectInfo
-	36, // 40: ashlar.v1.ListAnswer.version:type_name -> ashlar.v1.Version
-	12, // 41: ashlar.v1.ListAnswer.gap:type_name -> ashlar.v1.BucketGap
-	36, // 42: ashlar.v1.ListAnswer.at:type_name -> ashlar.v1.Version
-	37, // 43: ashlar.v1.FindRequest.level:type_name -> ashlar.v1.Level
-	36, // 44: ashlar.v1.FindRequest.min_version:type_name -> ashlar.v1.Version
-	27, // 45: ashlar.v1.FindRequest.tags:type_name -> ashlar.v1.Meta
-	37, // 46: ashlar.v1.VersionListRequest.level:type_name -> ashlar.v1.Level
-	36, // 47: ashlar.v1.VersionListRequest.min_version:type_name -> ashlar.v1.Version
-	7,  // 48: ashlar.v1.VersionListAnswer.versions:type_name -> ashlar.v1.ObjectInfo
-	36, // 49: ashlar.v1.VersionListAnswer.version:type_name -> ashlar.v1.Version
-	12, // 50: ashlar.v1.VersionListAnswer.gap:type_name -> ashlar.v1.BucketGap
-	25, // 51: ashlar.v1.DeleteRequest.call:type_name -> ashlar.v1.Call
-	17, // 52: ashlar.v1.DeleteRequest.items:type_name -> ashlar.v1.DeleteItem
-	26, // 53: ashlar.v1.DeleteItem.precondition:type_name -> ashlar.v1.Precondition
-	36, // 54: ashlar.v1.DeleteAnswer.version:type_name -> ashlar.v1.Version
-	19, // 55: ashlar.v1.DeleteAnswer.versions:type_name -> ashlar.v1.DeletedVersion
-	39, // 56: ashlar.v1.DeleteAnswer.locked:type_name -> ashlar.v1.LockRefusal
-	22, // 57: ashlar.v1.ContentsAnswer.pages:type_name -> ashlar.v1.ContentPage
-	40, // 58: ashlar.v1.ContentPage.holder:type_name -> ashlar.v1.Holder
-	9,  // 59: ashlar.v1.ContentPage.content:type_name -> ashlar.v1.LookupAnswer
-	36, // 60: ashlar.v1.FingerprintRequest.at:type_name -> ashlar.v1.Version
-	61, // [61:61] is the sub-list for method output_type
-	61, // [61:61] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	39, // 31: ashlar.v1.ObjectInfo.by:type_name -> ashlar.v1.Sender
+	39, // 32: ashlar.v1.ObjectInfo.ended_by:type_name -> ashlar.v1.Sender
+	7,  // 33: ashlar.v1.LookupAnswer.object:type_name -> ashlar.v1.ObjectInfo
+	28, // 34: ashlar.v1.LookupAnswer.blocks:type_name -> ashlar.v1.Blocks
+	8,  // 35: ashlar.v1.LookupAnswer.copies:type_name -> ashlar.v1.Copy
+	36, // 36: ashlar.v1.LookupAnswer.version:type_name -> ashlar.v1.Version
+	36, // 37: ashlar.v1.LookupAnswer.at:type_name -> ashlar.v1.Version
+	37, // 38: ashlar.v1.ListRequest.level:type_name -> ashlar.v1.Level
+	36, // 39: ashlar.v1.ListRequest.min_version:type_name -> ashlar.v1.Version
+	36, // 40: ashlar.v1.ListRequest.at:type_name -> ashlar.v1.Version
+	7,  // 41: ashlar.v1.ListAnswer.objects:type_name -> ashlar.v1.ObjectInfo
+	36, // 42: ashlar.v1.ListAnswer.version:type_name -> ashlar.v1.Version
+	12, // 43: ashlar.v1.ListAnswer.gap:type_name -> ashlar.v1.BucketGap
+	36, // 44: ashlar.v1.ListAnswer.at:type_name -> ashlar.v1.Version
+	37, // 45: ashlar.v1.FindRequest.level:type_name -> ashlar.v1.Level
+	36, // 46: ashlar.v1.FindRequest.min_version:type_name -> ashlar.v1.Version
+	27, // 47: ashlar.v1.FindRequest.tags:type_name -> ashlar.v1.Meta
+	37, // 48: ashlar.v1.VersionListRequest.level:type_name -> ashlar.v1.Level
+	36, // 49: ashlar.v1.VersionListRequest.min_version:type_name -> ashlar.v1.Version
+	7,  // 50: ashlar.v1.VersionListAnswer.versions:type_name -> ashlar.v1.ObjectInfo
+	36, // 51: ashlar.v1.VersionListAnswer.version:type_name -> ashlar.v1.Version
+	12, // 52: ashlar.v1.VersionListAnswer.gap:type_name -> ashlar.v1.BucketGap
+	25, // 53: ashlar.v1.DeleteRequest.call:type_name -> ashlar.v1.Call
+	17, // 54: ashlar.v1.DeleteRequest.items:type_name -> ashlar.v1.DeleteItem
+	26, // 55: ashlar.v1.DeleteItem.precondition:type_name -> ashlar.v1.Precondition
+	36, // 56: ashlar.v1.DeleteAnswer.version:type_name -> ashlar.v1.Version
+	19, // 57: ashlar.v1.DeleteAnswer.versions:type_name -> ashlar.v1.DeletedVersion
+	40, // 58: ashlar.v1.DeleteAnswer.locked:type_name -> ashlar.v1.LockRefusal
+	22, // 59: ashlar.v1.ContentsAnswer.pages:type_name -> ashlar.v1.ContentPage
+	41, // 60: ashlar.v1.ContentPage.holder:type_name -> ashlar.v1.Holder
+	9,  // 61: ashlar.v1.ContentPage.content:type_name -> ashlar.v1.LookupAnswer
+	36, // 62: ashlar.v1.FingerprintRequest.at:type_name -> ashlar.v1.Version
+	63, // [63:63] is the sub-list for method output_type
+	63, // [63:63] is the sub-list for method input_type
+	63, // [63:63] is the sub-list for extension type_name
+	63, // [63:63] is the sub-list for extension extendee
+	0,  // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_wire_object_proto_init() }
@@ -2730,6 +2776,7 @@ func file_wire_object_proto_init() {
 	file_wire_import_proto_init()
 	file_wire_lock_proto_init()
 	file_wire_stripe_proto_init()
+	file_wire_undo_proto_init()
 	file_wire_object_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

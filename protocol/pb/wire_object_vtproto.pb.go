@@ -628,6 +628,18 @@ func (m *LookupRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.WithSenders {
+		i--
+		if m.WithSenders {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x57
+		i--
+		dAtA[i] = 0xc0
+	}
 	if m.KnowsEncrypted {
 		i--
 		if m.KnowsEncrypted {
@@ -767,6 +779,30 @@ func (m *ObjectInfo) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.EndedBy != nil {
+		size, err := m.EndedBy.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x57
+		i--
+		dAtA[i] = 0xca
+	}
+	if m.By != nil {
+		size, err := m.By.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x57
+		i--
+		dAtA[i] = 0xc2
 	}
 	if m.AgesFromUnixMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.AgesFromUnixMs))
@@ -1542,6 +1578,18 @@ func (m *VersionListRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.WithSenders {
+		i--
+		if m.WithSenders {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x57
+		i--
+		dAtA[i] = 0xc0
 	}
 	if len(m.AfterId) > 0 {
 		i -= len(m.AfterId)
@@ -2590,6 +2638,9 @@ func (m *LookupRequest) SizeVT() (n int) {
 	if m.KnowsEncrypted {
 		n += 3
 	}
+	if m.WithSenders {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2684,6 +2735,14 @@ func (m *ObjectInfo) SizeVT() (n int) {
 	}
 	if m.AgesFromUnixMs != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.AgesFromUnixMs))
+	}
+	if m.By != nil {
+		l = m.By.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.EndedBy != nil {
+		l = m.EndedBy.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2943,6 +3002,9 @@ func (m *VersionListRequest) SizeVT() (n int) {
 	l = len(m.AfterId)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.WithSenders {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -5263,6 +5325,26 @@ func (m *LookupRequest) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.KnowsEncrypted = bool(v != 0)
+		case 1400:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field WithSenders", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.WithSenders = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -5943,6 +6025,78 @@ func (m *ObjectInfo) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 1400:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field By", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if m.By == nil {
+				m.By = &Sender{}
+			}
+			if err := m.By.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
+		case 1401:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field EndedBy", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if m.EndedBy == nil {
+				m.EndedBy = &Sender{}
+			}
+			if err := m.EndedBy.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -7705,6 +7859,26 @@ func (m *VersionListRequest) UnmarshalVT(dAtA []byte) error {
 			}
 			m.AfterId = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 1400:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field WithSenders", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.WithSenders = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
