@@ -4,6 +4,8 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -21,6 +23,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/internal/credentials"
 	"github.com/ashlar/ashlar/metaserver/internal/metrics"
+	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -29,6 +32,9 @@ import (
 
 // firstRequestTimeout allows for the handshakes of TCP and TLS, each of which may take as long as a ping.
 const firstRequestTimeout = 3 * dispatch.DefaultPingTimeout
+
+// catchUpTimeout bounds the wait of one readiness check for the leader.
+const catchUpTimeout = 3 * time.Second
 
 // maxQuestions bounds the open requests to one server. A diagnosis makes four at once, and a scrape may too. Far away, one
 // that had to wait for a connection would time out.
@@ -68,7 +74,7 @@ func (s *Server) wire() {
 		RefuseRemoved: s.refuseRemovedNode,
 	})
 	ports := admin.Config{
-		Replica: s.replica, Group: s.group, Self: s.ID(), Cluster: s.Cluster, Ready: s.whyNotReady,
+		Replica: s.replica, Group: s.group, Self: s.ID(), Cluster: s.Cluster, Ready: s.newReadinessCheck(),
 		Address: s.ports.admin.advertise, ClientAddress: s.ports.client.advertise,
 		TLS: s.cfg.trust != nil, Refused: &s.refused.admin, Logger: s.cfg.Logger, Now: s.cfg.now,
 		MakeAuthority: s.makeAuthority, TakeAuthority: s.takeAuthority, HasAuthority: s.cfg.hasAuthority,
@@ -152,6 +158,29 @@ func (s *Server) group() api.Group {
 func (s *Server) isStopping() bool {
 	isAnnounced := s.cfg.IsStopping != nil && s.cfg.IsStopping()
 	return isAnnounced || s.closing.Load()
+}
+
+// newReadinessCheck adds to whyNotReady that a voter has caught up once, so that the next one may stop.
+func (s *Server) newReadinessCheck() func() error {
+	var hasCaughtUp atomic.Bool
+	return func() error {
+		if err := s.whyNotReady(); err != nil || hasCaughtUp.Load() {
+			return err
+		}
+		status := s.replica.Status()
+		isVoter := slices.ContainsFunc(status.Members, func(m replica.Member) bool { return m.ID == status.ID && m.Voter })
+		if isVoter && status.LeaderID != status.ID {
+			ctx, cancel := context.WithTimeout(context.Background(), catchUpTimeout)
+			defer cancel()
+			view, err := s.replica.ViewAsFollower(ctx)
+			if err != nil {
+				return protocol.Errorf(protocol.Unavailable, "metaserver %s has not caught up with the leader yet", s.ID())
+			}
+			_ = view.Close()
+		}
+		hasCaughtUp.Store(true)
+		return nil
+	}
 }
 
 // whyNotReady returns why this server does not serve; nil if it does.

@@ -26,6 +26,8 @@ type calls struct {
 	heartbeatAt, respondedAt time.Time
 	// sendingSince is when the open call began that is no heartbeat, or zero.
 	sendingSince time.Time
+	// hasFailed and hasFailedHeartbeat describe the last call of each kind.
+	hasFailed, hasFailedHeartbeat bool
 }
 
 // news is what a follower knows after a call.
@@ -81,8 +83,33 @@ func (f *followers) isAnyCallLate(limit time.Duration) bool {
 	return false
 }
 
+// awaitReturn holds entries back while a follower is away. Raft doubles its pause after each failed call, so a
+// follower that returns would get nothing for up to ten seconds, and the next one could not stop.
+func (r *Replica) awaitReturn(id raft.ServerID, term uint64) {
+	for {
+		isAway := false
+		r.followers.updateCalls(id, func(c *calls) { isAway = c.hasFailed && c.hasFailedHeartbeat })
+		if !isAway || !r.leadsAfter(r.cfg.HeartbeatTimeout/10, id, term) {
+			return
+		}
+	}
+}
+
+// leadsAfter reports, after a pause, whether this member still leads id in term.
+func (r *Replica) leadsAfter(pause time.Duration, id raft.ServerID, term uint64) bool {
+	select {
+	case <-time.After(pause):
+	case <-r.ended:
+		return false
+	}
+	return r.raftNode().State() == raft.Leader && r.logs.Term() == term && hasServer(r.servers(), string(id))
+}
+
 // send makes a real call, and notes its result. It delays a heartbeat that is early.
 func (t trackedTransport) send(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if !isHeartbeat(req) {
+		t.r.awaitReturn(id, req.Term)
+	}
 	var pause time.Duration
 	t.r.followers.updateCalls(id, func(c *calls) {
 		if !isHeartbeat(req) {
@@ -104,6 +131,9 @@ func (t trackedTransport) send(id raft.ServerID, target raft.ServerAddress, req 
 	t.r.followers.updateCalls(id, func(c *calls) {
 		if !isHeartbeat(req) {
 			c.sendingSince, c.confirmed, c.confirmedAt = time.Time{}, newsOf(req), time.Now()
+			c.hasFailed = err != nil
+		} else {
+			c.hasFailedHeartbeat = err != nil
 		}
 		if err == nil && resp.Success {
 			c.respondedAt = time.Now()

@@ -5,7 +5,34 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/ashlar/ashlar/integration/wait"
 )
+
+// After twelve failed calls in a row, raft would pause for ten seconds.
+func TestCallsWaitForAFollowerThatIsAway(t *testing.T) {
+	g := newGroup(t, 3, electsByItself)
+	leader := g.leader()
+	away := g.others(leader)[0]
+	away.stop()
+	g.put("a", "1")
+	read := func() (c calls) {
+		leader.followers.updateCalls(raft.ServerID(away.id), func(now *calls) { c = *now })
+		return c
+	}
+	wait.Until(t, "calls of both kinds have failed", func() bool { return read().hasFailed && read().hasFailedHeartbeat })
+	// One more call may have been on its way.
+	tries := map[time.Time]bool{}
+	for heartbeats := map[time.Time]bool{}; len(heartbeats) < 5; {
+		wait.Until(t, "another heartbeat begins", func() bool { return !heartbeats[read().heartbeatAt] })
+		heartbeats[read().heartbeatAt], tries[read().confirmedAt] = true, true
+	}
+	if len(tries) > 2 {
+		t.Errorf("%d calls with entries went to a follower that is away", len(tries))
+	}
+	away.start()
+	g.checkSameState()
+}
 
 // Raft takes a local answer as a contact, and as an acknowledgement if the call has entries.
 func TestOnlyRepetitionsAreAnsweredLocally(t *testing.T) {

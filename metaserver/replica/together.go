@@ -120,13 +120,5 @@ func (r *Replica) knowsAlready(id raft.ServerID, req *raft.AppendEntriesRequest)
 // awaitNextHeartbeat reports whether a failed heartbeat of this term should be repeated, after a pause. Raft's own pauses
 // grow with its timeouts, and a member that returns would know no leader for ten seconds.
 func (r *Replica) awaitNextHeartbeat(id raft.ServerID, term uint64) bool {
-	if !r.engine.hasLongTimeouts.Load() {
-		return false
-	}
-	select {
-	case <-time.After(r.cfg.HeartbeatTimeout / 2):
-	case <-r.ended:
-		return false
-	}
-	return r.raftNode().State() == raft.Leader && r.logs.Term() == term && hasServer(r.servers(), string(id))
+	return r.engine.hasLongTimeouts.Load() && r.leadsAfter(r.cfg.HeartbeatTimeout/2, id, term)
 }
