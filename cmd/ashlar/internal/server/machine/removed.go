@@ -28,6 +28,10 @@ func (m *Machine) awaitVersion(ctx context.Context) (current protocol.Version) {
 		if err == nil {
 			current = pbversion.From(status.GetVersion())
 		}
+		// The login of a removed machine is revoked. keepUp replaces it with the CA, which must stay until then.
+		if protocol.KindOf(err) == protocol.Unauthorized {
+			return protocol.Errorf(protocol.Unavailable, "this machine needs a new login: %v", err)
+		}
 		return err
 	})
 	return current
