@@ -323,6 +323,7 @@ func (s *Server) startDispatch(ctx context.Context, term uint64) (stop func()) {
 	var done sync.WaitGroup
 	done.Go(func() { s.dispatcher.Run(ctx, term) })
 	done.Go(func() { s.arrangeVoters(ctx) })
+	done.Go(func() { s.keepMirror(ctx) })
 	if s.authority != nil {
 		done.Go(func() { s.authority.Lead(ctx) })
 	}

@@ -153,7 +153,11 @@ func destroyMachine(w *world) bool {
 	if !promised.isSurvived() || promised.KeepsRunning {
 		return false
 	}
-	flags := append(s.acceptLoss(promised), "--lost", h.name)
+	// The second machine cannot know that it has all, so it needs consent even if nothing is lost.
+	flags := []string{"--accept-loss", "--lost", h.name}
+	if promised.mayLoseNewest() {
+		s.awaitFollowers()
+	}
 	h.machine.Kill()
 	s.avoid(h)
 	s.machine.Kill()

@@ -80,13 +80,14 @@ func TestWhatSeveralMachinesSurvive(t *testing.T) {
 	}
 	start(a, 0)
 	start(b, 1, a.JoinWords()...)
-	const stops, runs = " (stops, may lose the newest writes)", " (keeps running, may lose the newest writes)"
+	const stops, runs = " (stops, loses no data)", " (keeps running, loses no data)"
 	awaitWell(a, "one disk"+stops+", of machine a"+stops+", of machine b"+runs)
 	expectMayNotStop(a, "1", "the metaservers have no quorum")
 	awaitMayStop(a, "2")
 	start(c, 2, a.JoinWords()...)
 	awaitWell(b, "one disk or one machine (keeps running, loses no data)")
 	awaitMayStop(a, "1")
+	awaitMirror(a, "")
 }
 
 func awaitMayStop(m *Machine, node string) {

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 
+	"github.com/ashlar/ashlar/metaserver/internal/mirror"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -19,6 +20,7 @@ func (a *API) status(ctx context.Context, q *pb.ClusterStatusRequest) (*pb.Clust
 	}
 	group := a.cfg.Group()
 	group.describeMembers(ans.GetMembers())
+	ans.Mirror = mirror.Describe(ans)
 	ans.MetaserversFull = group.Refused != ""
 	level := q.GetLevel()
 	if a.cfg.WhyReadOnly() != nil {

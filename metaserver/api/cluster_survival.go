@@ -10,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/metaserver/api/findings"
 	"github.com/ashlar/ashlar/metaserver/api/survival"
+	"github.com/ashlar/ashlar/metaserver/internal/mirror"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -58,6 +59,8 @@ func (a *API) readHardware(r state.Reader, _ struct{}) (*survival.Cluster, error
 	group := a.cfg.Group()
 	group.describeMembers(status.GetMembers())
 	c := &survival.Cluster{Quorum: int(status.GetQuorum()), QuorumSpansZones: status.GetQuorumZones() > 1, Tables: tablesInUse(layout, status.GetCounters())}
+	second := mirror.Describe(status)
+	c.IsMirrorBehind = second.GetState() != pb.MirrorState_MIRROR_STATE_IN_SYNC
 	for i, m := range status.GetMembers() {
 		for j, other := range status.GetMembers()[:i] {
 			if links.IsBroken(m, other) {
@@ -66,7 +69,7 @@ func (a *API) readHardware(r state.Reader, _ struct{}) (*survival.Cluster, error
 		}
 		c.Metaservers = append(c.Metaservers, survival.Metaserver{
 			Host: survival.HostOf(m.GetClientAddress()), Machine: m.GetMachine(), Zone: m.GetZone(),
-			Disk: a.deviceOf(m.GetId()), Voter: m.GetVoter(), Down: m.GetSilent(),
+			Disk: a.deviceOf(m.GetId()), Voter: m.GetVoter(), Down: m.GetSilent(), IsMirror: m.GetId() == second.GetMember(),
 		})
 	}
 	if err := sampleBlocks(r, c, status.GetCounters()); err != nil {

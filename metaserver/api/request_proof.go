@@ -6,6 +6,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/cluster/readproof"
 	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -47,8 +48,9 @@ func (a *API) openProved(ctx context.Context, call *readproof.Call, min protocol
 	if err != nil {
 		return nil, err
 	}
-	position, level, err := findPosition(own)
-	isAllowed := err == nil && level >= readproof.FollowerLevel
+	position, row, err := findPosition(own)
+	// Only the leader's proof knows what the second machine of a mirror has stored.
+	isAllowed := err == nil && row.GetSettings().GetFeatureLevel() >= readproof.FollowerLevel && state.AwaitedMember(row) == ""
 	if isAllowed && !call.Floor.IsZero() && !position.Less(call.Floor) {
 		return own, nil
 	}
@@ -78,7 +80,7 @@ func (a *API) showApplied(ctx context.Context) {
 	}
 }
 
-func findPosition(r state.Reader) (position readproof.Position, featureLevel uint32, err error) {
+func findPosition(r state.Reader) (readproof.Position, *record.Cluster, error) {
 	row, err := state.ClusterRow(r)
-	return readproof.Position{Generation: row.GetGeneration(), Counter: row.GetAppliedIndex()}, row.GetSettings().GetFeatureLevel(), err
+	return readproof.Position{Generation: row.GetGeneration(), Counter: row.GetAppliedIndex()}, row, err
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// rule is a part of a rule for linearizable reads (doc.go) that mutation tests can switch off.
+// rule is a part of a rule for linearizable reads or for the mirror (doc.go) that mutation tests can switch off.
 type rule uint8
 
 const (
@@ -30,6 +30,10 @@ const (
 	ownEntryFirst
 	sameVoters
 	commitApplied
+
+	resultMirrored
+	viewMirrored
+	pauseLogged
 )
 
 // replayed is the effect of the entries that the table lacks. It is immutable.

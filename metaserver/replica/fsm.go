@@ -68,7 +68,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	f.states.publishApplied()
 	m := f.states.current.machine
 	end := logs[len(logs)-1]
-	f.progress.publish(end.Index, m.Version())
+	f.progress.publish(end.Index, m)
 	return out
 }
 
@@ -140,7 +140,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	}
 	f.logs.SetSnapshot(one.Index, one.Term)
 	f.committed.learn(one.ConfigurationIndex, one.Configuration().Servers)
-	f.progress.publish(one.Index, f.states.current.machine.Version())
+	f.progress.publish(one.Index, f.states.current.machine)
 	stale, err := clearForeignLog(f.logs, one.Index, one.Term)
 	if stale && err == nil {
 		f.replace()
@@ -170,13 +170,21 @@ type progress struct {
 	mu      sync.Mutex
 	index   uint64
 	version protocol.Version
-	wake    chan struct{}
+	// mirror is the member that the applied state waits for, and stored how far each member has come (mirror.go).
+	mirror string
+	stored map[string]storedLog
+	wake   chan struct{}
 }
 
-func (p *progress) publish(index uint64, version protocol.Version) {
+func (p *progress) publish(index uint64, m *state.Machine) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.index, p.version = max(p.index, index), version
+	p.index, p.version, p.mirror = max(p.index, index), m.Version(), m.AwaitedMember()
+	p.wakeWaiters()
+}
+
+// wakeWaiters must be called with mu held.
+func (p *progress) wakeWaiters() {
 	if p.wake != nil {
 		close(p.wake)
 		p.wake = nil

@@ -63,6 +63,18 @@ func (r *Replica) ProposeInBreakGlassMode(ctx context.Context, cmd *record.Comma
 }
 
 func (r *Replica) propose(ctx context.Context, cmd *record.Command, before, after []byte) (*record.Result, error) {
+	result, err := r.commit(ctx, cmd, before, after)
+	if err == nil {
+		err = r.awaitMirrorOfResult(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return result, nil
+}
+
+// commit returns when the voters have the command, and this member has applied it.
+func (r *Replica) commit(ctx context.Context, cmd *record.Command, before, after []byte) (*record.Result, error) {
 	r.stampLeadershipAge(cmd)
 	bytes, err := cmd.MarshalVT()
 	if err != nil {

@@ -60,7 +60,7 @@ func (r *Replica) openDiskReadOnly() (err error) {
 	case restore:
 		return protocol.Errorf(protocol.Disk, "%s is read-only, and has not finished installing a snapshot; copy the disk to a writable one", r.cfg.Dir)
 	}
-	r.progress.publish(e.applied, g.machine.Version())
+	r.progress.publish(e.applied, g.machine)
 	return r.learnConfigurations(e.snapshot.Index, e.applied)
 }
 

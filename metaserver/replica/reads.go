@@ -32,7 +32,15 @@ func (r *Replica) View(ctx context.Context, level pb.Level, min protocol.Version
 		if err := r.checkNotOvertaken(); err != nil {
 			return nil, err
 		}
-		return r.viewAfter(ctx, r.awaitProofAsLeader)
+		v, err := r.viewAfter(ctx, r.awaitProofAsLeader)
+		if err != nil {
+			return nil, err
+		}
+		if err := r.awaitMirrorOfView(ctx, v); err != nil {
+			_ = v.Close() // Callers branch on the kind of err.
+			return nil, err
+		}
+		return v, nil
 	case pb.Level_LEVEL_SESSION:
 		if _, v := r.progress.read(); !v.Less(min) {
 			return r.states.view()

@@ -157,7 +157,7 @@ func (r *Replica) snapshotTable(g *generation, index uint64, group logstore.Comm
 func (r *Replica) openPastDamage(g *generation, p repair) {
 	applied, _ := g.machine.Applied()
 	r.committed.learn(p.group.Index, raft.DecodeConfiguration(p.group.Configuration).Servers)
-	r.progress.publish(applied, g.machine.Version())
+	r.progress.publish(applied, g.machine)
 }
 
 // assumeRepair changes the evidence of a stopped replica to what its next start will make of it.

@@ -131,7 +131,7 @@ func (r *Replica) openDisk() (err error) {
 	}
 	r.states = newStates(g)
 	index, _ := g.machine.Applied()
-	r.progress.publish(index, g.machine.Version())
+	r.progress.publish(index, g.machine)
 	return r.folder.removeUnused()
 }
 

@@ -28,3 +28,16 @@ func TestWhyEachRuleOfReadsWithoutALeader(t *testing.T) {
 		})
 	}
 }
+
+func TestWhyEachRuleOfTheMirror(t *testing.T) {
+	for _, s := range mirrorScenarios {
+		t.Run(s.name, func(t *testing.T) {
+			t.Parallel()
+			err := s.run(t, func(m *member) { m.leftOut.rules.Store(s.rule, nil) })
+			if err == nil {
+				t.Fatal("the mirror lacks nothing without the rule")
+			}
+			t.Log(err)
+		})
+	}
+}

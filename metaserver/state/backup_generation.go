@@ -48,7 +48,7 @@ func (a *applier) startGeneration(q *record.StartGeneration) *record.Result {
 	if a.m.enforces(GenerationFloor) {
 		a.cluster.First = first
 	}
-	a.cluster.Met = nil
+	a.cluster.Met, a.cluster.Mirror = nil, nil
 	if a.level() >= 3 && a.m.enforces(RestoreAwaitsBackup) {
 		a.pinAll()
 	}

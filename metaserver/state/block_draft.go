@@ -34,6 +34,8 @@ type footprint struct {
 	// redundancy is the wanted number of copies (R) of a live block, else 0.
 	redundancy uint32
 	links      []linkUse
+	// isReplicated is set if a mirror should have the block on both machines.
+	isReplicated bool
 }
 
 // openDraft reads the block record of a hash.
@@ -57,7 +59,7 @@ func (a *applier) currentRedundancy(b *record.Block) uint32 {
 // footprintOf computes the data derived from a block record. limits are this block's replication factor and write
 // quorum.
 func footprintOf(b *record.Block, limits thresholds) footprint {
-	f := footprint{tally: tallyOf(b), works: impliedWork(b, limits, nil), copies: heldNodes(b.Copies), links: linkUsesOf(b)}
+	f := footprint{tally: tallyOf(b), works: impliedWork(b, limits, nil), copies: heldNodes(b.Copies), links: linkUsesOf(b), isReplicated: isReplicated(b)}
 	if b.Phase == record.Block_LIVE {
 		// A referenced block is critical if it has no more recorded copies than its write quorum (reclamation.md,
 		// Remove). For a block that relies only on erasure coding, criticality is tracked per stripe instead.
@@ -228,6 +230,7 @@ func (a *applier) boundNodeRows(mentions int) int { return min(mentions, len(a.m
 func (a *applier) storeDraft(d *draft, c change) {
 	countBlock(a.cluster.Counters, d.before.tally, ^uint64(0))
 	countBlock(a.cluster.Counters, c.after.tally, 1)
+	a.recountUnmirrored(d.hash, &d.before, &c.after)
 	a.updateDerived(d, c)
 	a.followLinks(c.stripes)
 	if d.row.Phase == record.Block_NONE {

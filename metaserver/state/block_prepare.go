@@ -80,6 +80,10 @@ func canReference(cluster *record.Cluster, zones *zoneReader, b *record.Block, r
 	if len(trusted) < int(quorum) {
 		return false, nil
 	}
+	// Garbage is not repaired, so it may be from a time without the second machine.
+	if b.Phase == record.Block_UNREFERENCED && AwaitedMember(cluster) != "" && isOnOneMachine(cluster.Mirror, trusted) {
+		return false, nil
+	}
 	return zones.spans(trusted, int(min(cluster.Settings.GetQuorumZones(), quorum)))
 }
 

@@ -28,6 +28,7 @@ func Status(r Reader) (*pb.ClusterStatus, error) {
 		ElapsedMs: c.ElapsedMs, AutoRedundancy: c.Settings.GetAutoRedundancy(),
 		AutoQuorum: c.Settings.GetAutoQuorum(), QuorumZones: c.Settings.GetQuorumZones(),
 	}
+	status.Mirror = mirrorStatus(c, nodes)
 	status.Locks, status.Codes = lockStatus(c), c.Codes
 	status.DefaultBlockSize = c.Settings.GetDefaultBlockSize()
 	status.BlockSizesUsed, status.NewBuckets, status.WrongParity = c.BlockSizesUsed, c.NewBuckets, c.WrongParity

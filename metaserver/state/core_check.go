@@ -26,6 +26,7 @@ var invariants = []struct {
 	{"stripes", checkStripes},
 	{"schedule", checkSchedule},
 	{"critical", checkCritical},
+	{"mirror", checkMirror},
 	{"layout", checkLayout},
 	{"kept layouts", checkKeptLayouts},
 	{"sweeps", checkSweeps},

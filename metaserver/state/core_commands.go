@@ -315,6 +315,10 @@ var commands = []command{
 		name: "put-meta-member", body: (*record.Command).GetPutMetaMember,
 		validate: validatePutMetaMember, apply: (*applier).putMetaMember, evenRolledBack: true,
 	},
+	&kind[record.ChangeMirror]{
+		name: "change-mirror", level: MirrorLevel, body: (*record.Command).GetChangeMirror,
+		validate: validateChangeMirror, apply: (*applier).changeMirror, evenRolledBack: true,
+	},
 	&kind[record.RemoveMetaMember]{
 		name: "remove-meta-member", body: (*record.Command).GetRemoveMetaMember, apply: (*applier).removeMetaMember, evenRolledBack: true,
 	},

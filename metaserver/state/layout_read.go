@@ -26,7 +26,7 @@ func Layout(r Reader) (*pb.Layout, error) {
 	return &pb.Layout{
 		LayoutVersion: row.LayoutVersion, Width: row.Width, Table: clusterTable(row).Places, Own: ownTableInfos(row), Nodes: memberInfos(nodes),
 		Redundancy: cluster.Settings.GetRedundancy(), Quorum: cluster.Settings.GetQuorum(), QuorumZones: cluster.Settings.GetQuorumZones(),
-		Version: VersionToPB(PresentVersion(cluster)),
+		Version: VersionToPB(PresentVersion(cluster)), Mirror: mirrorStatus(cluster, nodes).GetState(),
 	}, nil
 }
 

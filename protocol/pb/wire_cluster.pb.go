@@ -71,7 +71,7 @@ func (x AccessFlags_Value) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AccessFlags_Value.Descriptor instead.
 func (AccessFlags_Value) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{6, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{7, 0}
 }
 
 type Upgrade_State int32
@@ -134,7 +134,7 @@ func (x Upgrade_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Upgrade_State.Descriptor instead.
 func (Upgrade_State) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{7, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{8, 0}
 }
 
 type LossOutcome_Data int32
@@ -185,7 +185,7 @@ func (x LossOutcome_Data) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LossOutcome_Data.Descriptor instead.
 func (LossOutcome_Data) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{28, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{29, 0}
 }
 
 type Finding_Severity int32
@@ -239,7 +239,7 @@ func (x Finding_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Finding_Severity.Descriptor instead.
 func (Finding_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{29, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{30, 0}
 }
 
 type ClusterStatusRequest struct {
@@ -1067,7 +1067,9 @@ type ClusterStatus struct {
 	// What the responding metaserver enforces.
 	AccessRules *AccessRules `protobuf:"bytes,1000,opt,name=access_rules,json=accessRules,proto3" json:"access_rules,omitempty"`
 	// That of the request.
-	Padding       []byte `protobuf:"bytes,1086,opt,name=padding,proto3" json:"padding,omitempty"`
+	Padding []byte `protobuf:"bytes,1086,opt,name=padding,proto3" json:"padding,omitempty"`
+	// From feature level 10 on; set only for two machines of `ashlar server`.
+	Mirror        *MirrorStatus `protobuf:"bytes,1360,opt,name=mirror,proto3" json:"mirror,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1424,6 +1426,92 @@ func (x *ClusterStatus) GetPadding() []byte {
 	return nil
 }
 
+func (x *ClusterStatus) GetMirror() *MirrorStatus {
+	if x != nil {
+		return x.Mirror
+	}
+	return nil
+}
+
+// MirrorStatus says whether the second of two machines has every acknowledged write.
+type MirrorStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	State MirrorState            `protobuf:"varint,1,opt,name=state,proto3,enum=ashlar.v1.MirrorState" json:"state,omitempty"`
+	// The second machine, its metaserver and its nodes.
+	Machine string   `protobuf:"bytes,2,opt,name=machine,proto3" json:"machine,omitempty"`
+	Member  string   `protobuf:"bytes,3,opt,name=member,proto3" json:"member,omitempty"`
+	Nodes   []uint32 `protobuf:"varint,4,rep,packed,name=nodes,proto3" json:"nodes,omitempty"`
+	// The blocks that are known to lack a copy on one of the machines.
+	UnmirroredBlocks uint64 `protobuf:"varint,5,opt,name=unmirrored_blocks,json=unmirroredBlocks,proto3" json:"unmirrored_blocks,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *MirrorStatus) Reset() {
+	*x = MirrorStatus{}
+	mi := &file_wire_cluster_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorStatus) ProtoMessage() {}
+
+func (x *MirrorStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cluster_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorStatus.ProtoReflect.Descriptor instead.
+func (*MirrorStatus) Descriptor() ([]byte, []int) {
+	return file_wire_cluster_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *MirrorStatus) GetState() MirrorState {
+	if x != nil {
+		return x.State
+	}
+	return MirrorState_MIRROR_STATE_NONE
+}
+
+func (x *MirrorStatus) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *MirrorStatus) GetMember() string {
+	if x != nil {
+		return x.Member
+	}
+	return ""
+}
+
+func (x *MirrorStatus) GetNodes() []uint32 {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *MirrorStatus) GetUnmirroredBlocks() uint64 {
+	if x != nil {
+		return x.UnmirroredBlocks
+	}
+	return 0
+}
+
 // AccessRules are the settings that decide access in the whole cluster.
 type AccessRules struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1437,7 +1525,7 @@ type AccessRules struct {
 
 func (x *AccessRules) Reset() {
 	*x = AccessRules{}
-	mi := &file_wire_cluster_proto_msgTypes[5]
+	mi := &file_wire_cluster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1449,7 +1537,7 @@ func (x *AccessRules) String() string {
 func (*AccessRules) ProtoMessage() {}
 
 func (x *AccessRules) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[5]
+	mi := &file_wire_cluster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1462,7 +1550,7 @@ func (x *AccessRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessRules.ProtoReflect.Descriptor instead.
 func (*AccessRules) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{5}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AccessRules) GetKeysRequired() bool {
@@ -1492,7 +1580,7 @@ type AccessFlags struct {
 
 func (x *AccessFlags) Reset() {
 	*x = AccessFlags{}
-	mi := &file_wire_cluster_proto_msgTypes[6]
+	mi := &file_wire_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1504,7 +1592,7 @@ func (x *AccessFlags) String() string {
 func (*AccessFlags) ProtoMessage() {}
 
 func (x *AccessFlags) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[6]
+	mi := &file_wire_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1517,7 +1605,7 @@ func (x *AccessFlags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessFlags.ProtoReflect.Descriptor instead.
 func (*AccessFlags) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{6}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AccessFlags) GetRequireKeys() AccessFlags_Value {
@@ -1557,7 +1645,7 @@ type Upgrade struct {
 
 func (x *Upgrade) Reset() {
 	*x = Upgrade{}
-	mi := &file_wire_cluster_proto_msgTypes[7]
+	mi := &file_wire_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1569,7 +1657,7 @@ func (x *Upgrade) String() string {
 func (*Upgrade) ProtoMessage() {}
 
 func (x *Upgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[7]
+	mi := &file_wire_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1582,7 +1670,7 @@ func (x *Upgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upgrade.ProtoReflect.Descriptor instead.
 func (*Upgrade) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{7}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Upgrade) GetState() Upgrade_State {
@@ -1635,7 +1723,7 @@ type ClusterSetRequest struct {
 
 func (x *ClusterSetRequest) Reset() {
 	*x = ClusterSetRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[8]
+	mi := &file_wire_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1647,7 +1735,7 @@ func (x *ClusterSetRequest) String() string {
 func (*ClusterSetRequest) ProtoMessage() {}
 
 func (x *ClusterSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[8]
+	mi := &file_wire_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1660,7 +1748,7 @@ func (x *ClusterSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetRequest.ProtoReflect.Descriptor instead.
 func (*ClusterSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{8}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ClusterSetRequest) GetRedundancy() uint32 {
@@ -1737,7 +1825,7 @@ type ClusterSetAnswer struct {
 
 func (x *ClusterSetAnswer) Reset() {
 	*x = ClusterSetAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[9]
+	mi := &file_wire_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1749,7 +1837,7 @@ func (x *ClusterSetAnswer) String() string {
 func (*ClusterSetAnswer) ProtoMessage() {}
 
 func (x *ClusterSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[9]
+	mi := &file_wire_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1762,7 +1850,7 @@ func (x *ClusterSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetAnswer.ProtoReflect.Descriptor instead.
 func (*ClusterSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{9}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ClusterSetAnswer) GetBefore() *RedundancySettings {
@@ -1835,7 +1923,7 @@ type RedundancySettings struct {
 
 func (x *RedundancySettings) Reset() {
 	*x = RedundancySettings{}
-	mi := &file_wire_cluster_proto_msgTypes[10]
+	mi := &file_wire_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1847,7 +1935,7 @@ func (x *RedundancySettings) String() string {
 func (*RedundancySettings) ProtoMessage() {}
 
 func (x *RedundancySettings) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[10]
+	mi := &file_wire_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1860,7 +1948,7 @@ func (x *RedundancySettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedundancySettings.ProtoReflect.Descriptor instead.
 func (*RedundancySettings) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{10}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RedundancySettings) GetRedundancy() uint32 {
@@ -1909,7 +1997,7 @@ type MemberListRequest struct {
 
 func (x *MemberListRequest) Reset() {
 	*x = MemberListRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[11]
+	mi := &file_wire_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1921,7 +2009,7 @@ func (x *MemberListRequest) String() string {
 func (*MemberListRequest) ProtoMessage() {}
 
 func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[11]
+	mi := &file_wire_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1934,7 +2022,7 @@ func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListRequest.ProtoReflect.Descriptor instead.
 func (*MemberListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{11}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *MemberListRequest) GetLevel() Level {
@@ -1975,7 +2063,7 @@ type MemberListAnswer struct {
 
 func (x *MemberListAnswer) Reset() {
 	*x = MemberListAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[12]
+	mi := &file_wire_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1987,7 +2075,7 @@ func (x *MemberListAnswer) String() string {
 func (*MemberListAnswer) ProtoMessage() {}
 
 func (x *MemberListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[12]
+	mi := &file_wire_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2000,7 +2088,7 @@ func (x *MemberListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListAnswer.ProtoReflect.Descriptor instead.
 func (*MemberListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{12}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *MemberListAnswer) GetMembers() []*MetaMember {
@@ -2074,7 +2162,7 @@ type MetadataRepair struct {
 
 func (x *MetadataRepair) Reset() {
 	*x = MetadataRepair{}
-	mi := &file_wire_cluster_proto_msgTypes[13]
+	mi := &file_wire_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2086,7 +2174,7 @@ func (x *MetadataRepair) String() string {
 func (*MetadataRepair) ProtoMessage() {}
 
 func (x *MetadataRepair) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[13]
+	mi := &file_wire_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2099,7 +2187,7 @@ func (x *MetadataRepair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetadataRepair.ProtoReflect.Descriptor instead.
 func (*MetadataRepair) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{13}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *MetadataRepair) GetUnixMs() int64 {
@@ -2143,7 +2231,7 @@ type MemberRemoveRequest struct {
 
 func (x *MemberRemoveRequest) Reset() {
 	*x = MemberRemoveRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[14]
+	mi := &file_wire_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2155,7 +2243,7 @@ func (x *MemberRemoveRequest) String() string {
 func (*MemberRemoveRequest) ProtoMessage() {}
 
 func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[14]
+	mi := &file_wire_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2168,7 +2256,7 @@ func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MemberRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{14}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *MemberRemoveRequest) GetId() string {
@@ -2198,7 +2286,7 @@ type MemberRemoveAnswer struct {
 
 func (x *MemberRemoveAnswer) Reset() {
 	*x = MemberRemoveAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[15]
+	mi := &file_wire_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2210,7 +2298,7 @@ func (x *MemberRemoveAnswer) String() string {
 func (*MemberRemoveAnswer) ProtoMessage() {}
 
 func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[15]
+	mi := &file_wire_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2223,7 +2311,7 @@ func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveAnswer.ProtoReflect.Descriptor instead.
 func (*MemberRemoveAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{15}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *MemberRemoveAnswer) GetVoters() uint32 {
@@ -2258,7 +2346,7 @@ type MemberTransferRequest struct {
 
 func (x *MemberTransferRequest) Reset() {
 	*x = MemberTransferRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[16]
+	mi := &file_wire_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2270,7 +2358,7 @@ func (x *MemberTransferRequest) String() string {
 func (*MemberTransferRequest) ProtoMessage() {}
 
 func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[16]
+	mi := &file_wire_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2283,7 +2371,7 @@ func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferRequest.ProtoReflect.Descriptor instead.
 func (*MemberTransferRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{16}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *MemberTransferRequest) GetTo() string {
@@ -2304,7 +2392,7 @@ type MemberTransferAnswer struct {
 
 func (x *MemberTransferAnswer) Reset() {
 	*x = MemberTransferAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[17]
+	mi := &file_wire_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2316,7 +2404,7 @@ func (x *MemberTransferAnswer) String() string {
 func (*MemberTransferAnswer) ProtoMessage() {}
 
 func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[17]
+	mi := &file_wire_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2329,7 +2417,7 @@ func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferAnswer.ProtoReflect.Descriptor instead.
 func (*MemberTransferAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{17}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *MemberTransferAnswer) GetFrom() string {
@@ -2358,7 +2446,7 @@ type FindingsRequest struct {
 
 func (x *FindingsRequest) Reset() {
 	*x = FindingsRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[18]
+	mi := &file_wire_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2370,7 +2458,7 @@ func (x *FindingsRequest) String() string {
 func (*FindingsRequest) ProtoMessage() {}
 
 func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[18]
+	mi := &file_wire_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2383,7 +2471,7 @@ func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsRequest.ProtoReflect.Descriptor instead.
 func (*FindingsRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{18}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FindingsRequest) GetLevel() Level {
@@ -2412,7 +2500,7 @@ type FindingHistory struct {
 
 func (x *FindingHistory) Reset() {
 	*x = FindingHistory{}
-	mi := &file_wire_cluster_proto_msgTypes[19]
+	mi := &file_wire_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2424,7 +2512,7 @@ func (x *FindingHistory) String() string {
 func (*FindingHistory) ProtoMessage() {}
 
 func (x *FindingHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[19]
+	mi := &file_wire_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2437,7 +2525,7 @@ func (x *FindingHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingHistory.ProtoReflect.Descriptor instead.
 func (*FindingHistory) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{19}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *FindingHistory) GetSinceUnixMs() int64 {
@@ -2474,7 +2562,7 @@ type PastFinding struct {
 
 func (x *PastFinding) Reset() {
 	*x = PastFinding{}
-	mi := &file_wire_cluster_proto_msgTypes[20]
+	mi := &file_wire_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2486,7 +2574,7 @@ func (x *PastFinding) String() string {
 func (*PastFinding) ProtoMessage() {}
 
 func (x *PastFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[20]
+	mi := &file_wire_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2499,7 +2587,7 @@ func (x *PastFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastFinding.ProtoReflect.Descriptor instead.
 func (*PastFinding) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{20}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PastFinding) GetSeverity() Finding_Severity {
@@ -2574,7 +2662,7 @@ type FindingsAnswer struct {
 
 func (x *FindingsAnswer) Reset() {
 	*x = FindingsAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[21]
+	mi := &file_wire_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2586,7 +2674,7 @@ func (x *FindingsAnswer) String() string {
 func (*FindingsAnswer) ProtoMessage() {}
 
 func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[21]
+	mi := &file_wire_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2599,7 +2687,7 @@ func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsAnswer.ProtoReflect.Descriptor instead.
 func (*FindingsAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{21}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *FindingsAnswer) GetFindings() []*Finding {
@@ -2697,7 +2785,7 @@ type LastExport struct {
 
 func (x *LastExport) Reset() {
 	*x = LastExport{}
-	mi := &file_wire_cluster_proto_msgTypes[22]
+	mi := &file_wire_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2709,7 +2797,7 @@ func (x *LastExport) String() string {
 func (*LastExport) ProtoMessage() {}
 
 func (x *LastExport) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[22]
+	mi := &file_wire_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2722,7 +2810,7 @@ func (x *LastExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LastExport.ProtoReflect.Descriptor instead.
 func (*LastExport) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{22}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *LastExport) GetTarget() string {
@@ -2845,7 +2933,7 @@ type ShrunkBucket struct {
 
 func (x *ShrunkBucket) Reset() {
 	*x = ShrunkBucket{}
-	mi := &file_wire_cluster_proto_msgTypes[23]
+	mi := &file_wire_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2857,7 +2945,7 @@ func (x *ShrunkBucket) String() string {
 func (*ShrunkBucket) ProtoMessage() {}
 
 func (x *ShrunkBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[23]
+	mi := &file_wire_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2870,7 +2958,7 @@ func (x *ShrunkBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShrunkBucket.ProtoReflect.Descriptor instead.
 func (*ShrunkBucket) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{23}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ShrunkBucket) GetBucket() string {
@@ -2923,7 +3011,7 @@ type FreeSpace struct {
 
 func (x *FreeSpace) Reset() {
 	*x = FreeSpace{}
-	mi := &file_wire_cluster_proto_msgTypes[24]
+	mi := &file_wire_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2935,7 +3023,7 @@ func (x *FreeSpace) String() string {
 func (*FreeSpace) ProtoMessage() {}
 
 func (x *FreeSpace) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[24]
+	mi := &file_wire_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2948,7 +3036,7 @@ func (x *FreeSpace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreeSpace.ProtoReflect.Descriptor instead.
 func (*FreeSpace) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{24}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *FreeSpace) GetFreeBytes() uint64 {
@@ -2984,7 +3072,7 @@ type Shortfall struct {
 
 func (x *Shortfall) Reset() {
 	*x = Shortfall{}
-	mi := &file_wire_cluster_proto_msgTypes[25]
+	mi := &file_wire_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2996,7 +3084,7 @@ func (x *Shortfall) String() string {
 func (*Shortfall) ProtoMessage() {}
 
 func (x *Shortfall) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[25]
+	mi := &file_wire_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3009,7 +3097,7 @@ func (x *Shortfall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shortfall.ProtoReflect.Descriptor instead.
 func (*Shortfall) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{25}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Shortfall) GetMachine() string {
@@ -3047,7 +3135,7 @@ type Fit struct {
 
 func (x *Fit) Reset() {
 	*x = Fit{}
-	mi := &file_wire_cluster_proto_msgTypes[26]
+	mi := &file_wire_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3059,7 +3147,7 @@ func (x *Fit) String() string {
 func (*Fit) ProtoMessage() {}
 
 func (x *Fit) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[26]
+	mi := &file_wire_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3072,7 +3160,7 @@ func (x *Fit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fit.ProtoReflect.Descriptor instead.
 func (*Fit) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{26}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Fit) GetRedundancy() uint32 {
@@ -3114,7 +3202,7 @@ type Survival struct {
 
 func (x *Survival) Reset() {
 	*x = Survival{}
-	mi := &file_wire_cluster_proto_msgTypes[27]
+	mi := &file_wire_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3126,7 +3214,7 @@ func (x *Survival) String() string {
 func (*Survival) ProtoMessage() {}
 
 func (x *Survival) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[27]
+	mi := &file_wire_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3139,7 +3227,7 @@ func (x *Survival) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survival.ProtoReflect.Descriptor instead.
 func (*Survival) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{27}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Survival) GetText() string {
@@ -3190,7 +3278,7 @@ type LossOutcome struct {
 
 func (x *LossOutcome) Reset() {
 	*x = LossOutcome{}
-	mi := &file_wire_cluster_proto_msgTypes[28]
+	mi := &file_wire_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3202,7 +3290,7 @@ func (x *LossOutcome) String() string {
 func (*LossOutcome) ProtoMessage() {}
 
 func (x *LossOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[28]
+	mi := &file_wire_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3215,7 +3303,7 @@ func (x *LossOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LossOutcome.ProtoReflect.Descriptor instead.
 func (*LossOutcome) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{28}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *LossOutcome) GetName() string {
@@ -3262,7 +3350,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_wire_cluster_proto_msgTypes[29]
+	mi := &file_wire_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3274,7 +3362,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[29]
+	mi := &file_wire_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3287,7 +3375,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{29}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Finding) GetSeverity() Finding_Severity {
@@ -3379,7 +3467,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_wire_cluster_proto_msgTypes[30]
+	mi := &file_wire_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3391,7 +3479,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[30]
+	mi := &file_wire_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3404,7 +3492,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{30}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Step) GetAction() string {
@@ -3496,7 +3584,7 @@ var File_wire_cluster_proto protoreflect.FileDescriptor
 const file_wire_cluster_proto_rawDesc = "" +
 	"\n" +
 	"\x12wire_cluster.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x0fwire_cert.proto\x1a\x0fwire_link.proto\x1a\x0fwire_lock.proto\x1a\x0fwire_node.proto\x1a\x11wire_stripe.proto\"Y\n" +
+	"wire.proto\x1a\x0fwire_cert.proto\x1a\x11wire_layout.proto\x1a\x0fwire_link.proto\x1a\x0fwire_lock.proto\x1a\x0fwire_node.proto\x1a\x11wire_stripe.proto\"Y\n" +
 	"\x14ClusterStatusRequest\x12&\n" +
 	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x12\x19\n" +
 	"\apadding\x18\xbe\b \x01(\fR\apadding\"\xf9\x10\n" +
@@ -3584,7 +3672,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\n" +
 	"SharedDisk\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12\x17\n" +
-	"\ais_kept\x18\x02 \x01(\bR\x06isKept\"\xc7\x0f\n" +
+	"\ais_kept\x18\x02 \x01(\bR\x06isKept\"\xf9\x0f\n" +
 	"\rClusterStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12#\n" +
@@ -3641,8 +3729,16 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x0fsupported_level\x18\x94\n" +
 	" \x01(\rR\x0esupportedLevel\x12:\n" +
 	"\faccess_rules\x18\xe8\a \x01(\v2\x16.ashlar.v1.AccessRulesR\vaccessRules\x12\x19\n" +
-	"\apadding\x18\xbe\b \x01(\fR\apaddingB\x0e\n" +
-	"\f_lost_blocks\"U\n" +
+	"\apadding\x18\xbe\b \x01(\fR\apadding\x120\n" +
+	"\x06mirror\x18\xd0\n" +
+	" \x01(\v2\x17.ashlar.v1.MirrorStatusR\x06mirrorB\x0e\n" +
+	"\f_lost_blocks\"\xb1\x01\n" +
+	"\fMirrorStatus\x12,\n" +
+	"\x05state\x18\x01 \x01(\x0e2\x16.ashlar.v1.MirrorStateR\x05state\x12\x18\n" +
+	"\amachine\x18\x02 \x01(\tR\amachine\x12\x16\n" +
+	"\x06member\x18\x03 \x01(\tR\x06member\x12\x14\n" +
+	"\x05nodes\x18\x04 \x03(\rR\x05nodes\x12+\n" +
+	"\x11unmirrored_blocks\x18\x05 \x01(\x04R\x10unmirroredBlocks\"U\n" +
 	"\vAccessRules\x12#\n" +
 	"\rkeys_required\x18\x01 \x01(\bR\fkeysRequired\x12!\n" +
 	"\fminio_access\x18\x02 \x01(\bR\vminioAccess\"\xd9\x01\n" +
@@ -3860,7 +3956,7 @@ func file_wire_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_wire_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_wire_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_wire_cluster_proto_goTypes = []any{
 	(AccessFlags_Value)(0),        // 0: ashlar.v1.AccessFlags.Value
 	(Upgrade_State)(0),            // 1: ashlar.v1.Upgrade.State
@@ -3871,103 +3967,107 @@ var file_wire_cluster_proto_goTypes = []any{
 	(*MetaMember)(nil),            // 6: ashlar.v1.MetaMember
 	(*SharedDisk)(nil),            // 7: ashlar.v1.SharedDisk
 	(*ClusterStatus)(nil),         // 8: ashlar.v1.ClusterStatus
-	(*AccessRules)(nil),           // 9: ashlar.v1.AccessRules
-	(*AccessFlags)(nil),           // 10: ashlar.v1.AccessFlags
-	(*Upgrade)(nil),               // 11: ashlar.v1.Upgrade
-	(*ClusterSetRequest)(nil),     // 12: ashlar.v1.ClusterSetRequest
-	(*ClusterSetAnswer)(nil),      // 13: ashlar.v1.ClusterSetAnswer
-	(*RedundancySettings)(nil),    // 14: ashlar.v1.RedundancySettings
-	(*MemberListRequest)(nil),     // 15: ashlar.v1.MemberListRequest
-	(*MemberListAnswer)(nil),      // 16: ashlar.v1.MemberListAnswer
-	(*MetadataRepair)(nil),        // 17: ashlar.v1.MetadataRepair
-	(*MemberRemoveRequest)(nil),   // 18: ashlar.v1.MemberRemoveRequest
-	(*MemberRemoveAnswer)(nil),    // 19: ashlar.v1.MemberRemoveAnswer
-	(*MemberTransferRequest)(nil), // 20: ashlar.v1.MemberTransferRequest
-	(*MemberTransferAnswer)(nil),  // 21: ashlar.v1.MemberTransferAnswer
-	(*FindingsRequest)(nil),       // 22: ashlar.v1.FindingsRequest
-	(*FindingHistory)(nil),        // 23: ashlar.v1.FindingHistory
-	(*PastFinding)(nil),           // 24: ashlar.v1.PastFinding
-	(*FindingsAnswer)(nil),        // 25: ashlar.v1.FindingsAnswer
-	(*LastExport)(nil),            // 26: ashlar.v1.LastExport
-	(*ShrunkBucket)(nil),          // 27: ashlar.v1.ShrunkBucket
-	(*FreeSpace)(nil),             // 28: ashlar.v1.FreeSpace
-	(*Shortfall)(nil),             // 29: ashlar.v1.Shortfall
-	(*Fit)(nil),                   // 30: ashlar.v1.Fit
-	(*Survival)(nil),              // 31: ashlar.v1.Survival
-	(*LossOutcome)(nil),           // 32: ashlar.v1.LossOutcome
-	(*Finding)(nil),               // 33: ashlar.v1.Finding
-	(*Step)(nil),                  // 34: ashlar.v1.Step
-	(Level)(0),                    // 35: ashlar.v1.Level
-	(*FolderEncryption)(nil),      // 36: ashlar.v1.FolderEncryption
-	(Link_Reason)(0),              // 37: ashlar.v1.Link.Reason
-	(*Link)(nil),                  // 38: ashlar.v1.Link
-	(*Version)(nil),               // 39: ashlar.v1.Version
-	(*BlockNode)(nil),             // 40: ashlar.v1.BlockNode
-	(*AuthorityChange)(nil),       // 41: ashlar.v1.AuthorityChange
-	(*LockStatus)(nil),            // 42: ashlar.v1.LockStatus
-	(*CodeUse)(nil),               // 43: ashlar.v1.CodeUse
-	(*NewBuckets)(nil),            // 44: ashlar.v1.NewBuckets
-	(*WrongParity)(nil),           // 45: ashlar.v1.WrongParity
+	(*MirrorStatus)(nil),          // 9: ashlar.v1.MirrorStatus
+	(*AccessRules)(nil),           // 10: ashlar.v1.AccessRules
+	(*AccessFlags)(nil),           // 11: ashlar.v1.AccessFlags
+	(*Upgrade)(nil),               // 12: ashlar.v1.Upgrade
+	(*ClusterSetRequest)(nil),     // 13: ashlar.v1.ClusterSetRequest
+	(*ClusterSetAnswer)(nil),      // 14: ashlar.v1.ClusterSetAnswer
+	(*RedundancySettings)(nil),    // 15: ashlar.v1.RedundancySettings
+	(*MemberListRequest)(nil),     // 16: ashlar.v1.MemberListRequest
+	(*MemberListAnswer)(nil),      // 17: ashlar.v1.MemberListAnswer
+	(*MetadataRepair)(nil),        // 18: ashlar.v1.MetadataRepair
+	(*MemberRemoveRequest)(nil),   // 19: ashlar.v1.MemberRemoveRequest
+	(*MemberRemoveAnswer)(nil),    // 20: ashlar.v1.MemberRemoveAnswer
+	(*MemberTransferRequest)(nil), // 21: ashlar.v1.MemberTransferRequest
+	(*MemberTransferAnswer)(nil),  // 22: ashlar.v1.MemberTransferAnswer
+	(*FindingsRequest)(nil),       // 23: ashlar.v1.FindingsRequest
+	(*FindingHistory)(nil),        // 24: ashlar.v1.FindingHistory
+	(*PastFinding)(nil),           // 25: ashlar.v1.PastFinding
+	(*FindingsAnswer)(nil),        // 26: ashlar.v1.FindingsAnswer
+	(*LastExport)(nil),            // 27: ashlar.v1.LastExport
+	(*ShrunkBucket)(nil),          // 28: ashlar.v1.ShrunkBucket
+	(*FreeSpace)(nil),             // 29: ashlar.v1.FreeSpace
+	(*Shortfall)(nil),             // 30: ashlar.v1.Shortfall
+	(*Fit)(nil),                   // 31: ashlar.v1.Fit
+	(*Survival)(nil),              // 32: ashlar.v1.Survival
+	(*LossOutcome)(nil),           // 33: ashlar.v1.LossOutcome
+	(*Finding)(nil),               // 34: ashlar.v1.Finding
+	(*Step)(nil),                  // 35: ashlar.v1.Step
+	(Level)(0),                    // 36: ashlar.v1.Level
+	(*FolderEncryption)(nil),      // 37: ashlar.v1.FolderEncryption
+	(Link_Reason)(0),              // 38: ashlar.v1.Link.Reason
+	(*Link)(nil),                  // 39: ashlar.v1.Link
+	(*Version)(nil),               // 40: ashlar.v1.Version
+	(*BlockNode)(nil),             // 41: ashlar.v1.BlockNode
+	(*AuthorityChange)(nil),       // 42: ashlar.v1.AuthorityChange
+	(*LockStatus)(nil),            // 43: ashlar.v1.LockStatus
+	(*CodeUse)(nil),               // 44: ashlar.v1.CodeUse
+	(*NewBuckets)(nil),            // 45: ashlar.v1.NewBuckets
+	(*WrongParity)(nil),           // 46: ashlar.v1.WrongParity
+	(MirrorState)(0),              // 47: ashlar.v1.MirrorState
 }
 var file_wire_cluster_proto_depIdxs = []int32{
-	35, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
-	36, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
-	37, // 2: ashlar.v1.MetaMember.silence:type_name -> ashlar.v1.Link.Reason
-	38, // 3: ashlar.v1.MetaMember.bad_links:type_name -> ashlar.v1.Link
+	36, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
+	37, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
+	38, // 2: ashlar.v1.MetaMember.silence:type_name -> ashlar.v1.Link.Reason
+	39, // 3: ashlar.v1.MetaMember.bad_links:type_name -> ashlar.v1.Link
 	7,  // 4: ashlar.v1.MetaMember.disk:type_name -> ashlar.v1.SharedDisk
-	39, // 5: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
-	39, // 6: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
-	39, // 7: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
+	40, // 5: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
+	40, // 6: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
+	40, // 7: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
 	5,  // 8: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
 	6,  // 9: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
-	40, // 10: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
-	39, // 11: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
-	41, // 12: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
-	42, // 13: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
-	43, // 14: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
-	44, // 15: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
-	45, // 16: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
-	11, // 17: ashlar.v1.ClusterStatus.upgrade:type_name -> ashlar.v1.Upgrade
-	9,  // 18: ashlar.v1.ClusterStatus.access_rules:type_name -> ashlar.v1.AccessRules
-	0,  // 19: ashlar.v1.AccessFlags.require_keys:type_name -> ashlar.v1.AccessFlags.Value
-	0,  // 20: ashlar.v1.AccessFlags.minio_access:type_name -> ashlar.v1.AccessFlags.Value
-	1,  // 21: ashlar.v1.Upgrade.state:type_name -> ashlar.v1.Upgrade.State
-	44, // 22: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
-	1,  // 23: ashlar.v1.ClusterSetRequest.upgrade:type_name -> ashlar.v1.Upgrade.State
-	14, // 24: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
-	14, // 25: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
-	39, // 26: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
-	44, // 27: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
-	11, // 28: ashlar.v1.ClusterSetAnswer.upgrade:type_name -> ashlar.v1.Upgrade
-	35, // 29: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
-	6,  // 30: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
-	17, // 31: ashlar.v1.MemberListAnswer.repairs:type_name -> ashlar.v1.MetadataRepair
-	10, // 32: ashlar.v1.MemberListAnswer.access_flags:type_name -> ashlar.v1.AccessFlags
-	35, // 33: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	24, // 34: ashlar.v1.FindingHistory.findings:type_name -> ashlar.v1.PastFinding
-	3,  // 35: ashlar.v1.PastFinding.severity:type_name -> ashlar.v1.Finding.Severity
-	33, // 36: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	39, // 37: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	31, // 38: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
-	31, // 39: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
-	28, // 40: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
-	26, // 41: ashlar.v1.FindingsAnswer.exports:type_name -> ashlar.v1.LastExport
-	23, // 42: ashlar.v1.FindingsAnswer.history:type_name -> ashlar.v1.FindingHistory
-	27, // 43: ashlar.v1.LastExport.shrunk:type_name -> ashlar.v1.ShrunkBucket
-	30, // 44: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
-	29, // 45: ashlar.v1.FreeSpace.shortfalls:type_name -> ashlar.v1.Shortfall
-	32, // 46: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
-	32, // 47: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
-	32, // 48: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
-	32, // 49: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
-	2,  // 50: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
-	3,  // 51: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	34, // 52: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
-	53, // [53:53] is the sub-list for method output_type
-	53, // [53:53] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	41, // 10: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
+	40, // 11: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
+	42, // 12: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
+	43, // 13: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
+	44, // 14: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
+	45, // 15: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
+	46, // 16: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
+	12, // 17: ashlar.v1.ClusterStatus.upgrade:type_name -> ashlar.v1.Upgrade
+	10, // 18: ashlar.v1.ClusterStatus.access_rules:type_name -> ashlar.v1.AccessRules
+	9,  // 19: ashlar.v1.ClusterStatus.mirror:type_name -> ashlar.v1.MirrorStatus
+	47, // 20: ashlar.v1.MirrorStatus.state:type_name -> ashlar.v1.MirrorState
+	0,  // 21: ashlar.v1.AccessFlags.require_keys:type_name -> ashlar.v1.AccessFlags.Value
+	0,  // 22: ashlar.v1.AccessFlags.minio_access:type_name -> ashlar.v1.AccessFlags.Value
+	1,  // 23: ashlar.v1.Upgrade.state:type_name -> ashlar.v1.Upgrade.State
+	45, // 24: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
+	1,  // 25: ashlar.v1.ClusterSetRequest.upgrade:type_name -> ashlar.v1.Upgrade.State
+	15, // 26: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
+	15, // 27: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
+	40, // 28: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
+	45, // 29: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
+	12, // 30: ashlar.v1.ClusterSetAnswer.upgrade:type_name -> ashlar.v1.Upgrade
+	36, // 31: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
+	6,  // 32: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
+	18, // 33: ashlar.v1.MemberListAnswer.repairs:type_name -> ashlar.v1.MetadataRepair
+	11, // 34: ashlar.v1.MemberListAnswer.access_flags:type_name -> ashlar.v1.AccessFlags
+	36, // 35: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	25, // 36: ashlar.v1.FindingHistory.findings:type_name -> ashlar.v1.PastFinding
+	3,  // 37: ashlar.v1.PastFinding.severity:type_name -> ashlar.v1.Finding.Severity
+	34, // 38: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	40, // 39: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	32, // 40: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
+	32, // 41: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
+	29, // 42: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
+	27, // 43: ashlar.v1.FindingsAnswer.exports:type_name -> ashlar.v1.LastExport
+	24, // 44: ashlar.v1.FindingsAnswer.history:type_name -> ashlar.v1.FindingHistory
+	28, // 45: ashlar.v1.LastExport.shrunk:type_name -> ashlar.v1.ShrunkBucket
+	31, // 46: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
+	30, // 47: ashlar.v1.FreeSpace.shortfalls:type_name -> ashlar.v1.Shortfall
+	33, // 48: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
+	33, // 49: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
+	33, // 50: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
+	33, // 51: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
+	2,  // 52: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
+	3,  // 53: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	35, // 54: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
+	55, // [55:55] is the sub-list for method output_type
+	55, // [55:55] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_wire_cluster_proto_init() }
@@ -3977,19 +4077,20 @@ func file_wire_cluster_proto_init() {
 	}
 	file_wire_proto_init()
 	file_wire_cert_proto_init()
+	file_wire_layout_proto_init()
 	file_wire_link_proto_init()
 	file_wire_lock_proto_init()
 	file_wire_node_proto_init()
 	file_wire_stripe_proto_init()
 	file_wire_cluster_proto_msgTypes[4].OneofWrappers = []any{}
-	file_wire_cluster_proto_msgTypes[7].OneofWrappers = []any{}
+	file_wire_cluster_proto_msgTypes[8].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_cluster_proto_rawDesc), len(file_wire_cluster_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   31,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

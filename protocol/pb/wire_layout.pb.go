@@ -23,6 +23,61 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type MirrorState int32
+
+const (
+	MirrorState_MIRROR_STATE_NONE MirrorState = 0
+	// The first machine goes on without the second.
+	MirrorState_MIRROR_STATE_ALONE MirrorState = 1
+	// Writes wait for the second machine, but one of the machines may still lack earlier ones.
+	MirrorState_MIRROR_STATE_CATCHING_UP MirrorState = 2
+	// Writes wait for the second machine, and both machines have every acknowledged one.
+	MirrorState_MIRROR_STATE_IN_SYNC MirrorState = 3
+)
+
+// Enum value maps for MirrorState.
+var (
+	MirrorState_name = map[int32]string{
+		0: "MIRROR_STATE_NONE",
+		1: "MIRROR_STATE_ALONE",
+		2: "MIRROR_STATE_CATCHING_UP",
+		3: "MIRROR_STATE_IN_SYNC",
+	}
+	MirrorState_value = map[string]int32{
+		"MIRROR_STATE_NONE":        0,
+		"MIRROR_STATE_ALONE":       1,
+		"MIRROR_STATE_CATCHING_UP": 2,
+		"MIRROR_STATE_IN_SYNC":     3,
+	}
+)
+
+func (x MirrorState) Enum() *MirrorState {
+	p := new(MirrorState)
+	*p = x
+	return p
+}
+
+func (x MirrorState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (MirrorState) Descriptor() protoreflect.EnumDescriptor {
+	return file_wire_layout_proto_enumTypes[0].Descriptor()
+}
+
+func (MirrorState) Type() protoreflect.EnumType {
+	return &file_wire_layout_proto_enumTypes[0]
+}
+
+func (x MirrorState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use MirrorState.Descriptor instead.
+func (MirrorState) EnumDescriptor() ([]byte, []int) {
+	return file_wire_layout_proto_rawDescGZIP(), []int{0}
+}
+
 type NodeChange_Kind int32
 
 const (
@@ -70,11 +125,11 @@ func (x NodeChange_Kind) String() string {
 }
 
 func (NodeChange_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_layout_proto_enumTypes[0].Descriptor()
+	return file_wire_layout_proto_enumTypes[1].Descriptor()
 }
 
 func (NodeChange_Kind) Type() protoreflect.EnumType {
-	return &file_wire_layout_proto_enumTypes[0]
+	return &file_wire_layout_proto_enumTypes[1]
 }
 
 func (x NodeChange_Kind) Number() protoreflect.EnumNumber {
@@ -173,8 +228,10 @@ type Layout struct {
 	ParityFormat uint32 `protobuf:"varint,721,opt,name=parity_format,json=parityFormat,proto3" json:"parity_format,omitempty"`
 	// Garbage collection has work that frees space. So a client that finds the nodes full should wait.
 	CollectsGarbage bool `protobuf:"varint,760,opt,name=collects_garbage,json=collectsGarbage,proto3" json:"collects_garbage,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// While writes wait for the second machine, a client waits for a copy of each block on both machines.
+	Mirror        MirrorState `protobuf:"varint,1360,opt,name=mirror,proto3,enum=ashlar.v1.MirrorState" json:"mirror,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Layout) Reset() {
@@ -324,6 +381,13 @@ func (x *Layout) GetCollectsGarbage() bool {
 		return x.CollectsGarbage
 	}
 	return false
+}
+
+func (x *Layout) GetMirror() MirrorState {
+	if x != nil {
+		return x.Mirror
+	}
+	return MirrorState_MIRROR_STATE_NONE
 }
 
 // LayoutTable is the partition table for one number of copies.
@@ -1406,7 +1470,7 @@ const file_wire_layout_proto_rawDesc = "" +
 	"\rLayoutRequest\x12&\n" +
 	"\frevoked_mark\x18\x01 \x01(\x04H\x00R\vrevokedMark\x88\x01\x01\x12\x19\n" +
 	"\astripes\x18\xd4\x02 \x01(\bR\astripesB\x0f\n" +
-	"\r_revoked_mark\"\xd4\x04\n" +
+	"\r_revoked_mark\"\x85\x05\n" +
 	"\x06Layout\x12%\n" +
 	"\x0elayout_version\x18\x01 \x01(\x04R\rlayoutVersion\x12\x1e\n" +
 	"\n" +
@@ -1427,7 +1491,9 @@ const file_wire_layout_proto_rawDesc = "" +
 	"\astripes\x18\xd4\x02 \x03(\v2\x16.ashlar.v1.LayoutTableR\astripes\x12(\n" +
 	"\x0fverifies_parity\x18\xd0\x05 \x01(\bR\x0everifiesParity\x12$\n" +
 	"\rparity_format\x18\xd1\x05 \x01(\rR\fparityFormat\x12*\n" +
-	"\x10collects_garbage\x18\xf8\x05 \x01(\bR\x0fcollectsGarbage\"Y\n" +
+	"\x10collects_garbage\x18\xf8\x05 \x01(\bR\x0fcollectsGarbage\x12/\n" +
+	"\x06mirror\x18\xd0\n" +
+	" \x01(\x0e2\x16.ashlar.v1.MirrorStateR\x06mirror\"Y\n" +
 	"\vLayoutTable\x12\x1e\n" +
 	"\n" +
 	"redundancy\x18\x01 \x01(\rR\n" +
@@ -1528,7 +1594,12 @@ const file_wire_layout_proto_rawDesc = "" +
 	"\x10JobCancelRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"?\n" +
 	"\x0fJobCancelAnswer\x12,\n" +
-	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversionB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
+	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion*t\n" +
+	"\vMirrorState\x12\x15\n" +
+	"\x11MIRROR_STATE_NONE\x10\x00\x12\x16\n" +
+	"\x12MIRROR_STATE_ALONE\x10\x01\x12\x1c\n" +
+	"\x18MIRROR_STATE_CATCHING_UP\x10\x02\x12\x18\n" +
+	"\x14MIRROR_STATE_IN_SYNC\x10\x03B-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
 
 var (
 	file_wire_layout_proto_rawDescOnce sync.Once
@@ -1542,53 +1613,55 @@ func file_wire_layout_proto_rawDescGZIP() []byte {
 	return file_wire_layout_proto_rawDescData
 }
 
-var file_wire_layout_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_wire_layout_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_wire_layout_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_wire_layout_proto_goTypes = []any{
-	(NodeChange_Kind)(0),         // 0: ashlar.v1.NodeChange.Kind
-	(*LayoutRequest)(nil),        // 1: ashlar.v1.LayoutRequest
-	(*Layout)(nil),               // 2: ashlar.v1.Layout
-	(*LayoutTable)(nil),          // 3: ashlar.v1.LayoutTable
-	(*NodeChange)(nil),           // 4: ashlar.v1.NodeChange
-	(*LayoutPlanRequest)(nil),    // 5: ashlar.v1.LayoutPlanRequest
-	(*LayoutPlanAnswer)(nil),     // 6: ashlar.v1.LayoutPlanAnswer
-	(*LayoutShare)(nil),          // 7: ashlar.v1.LayoutShare
-	(*LayoutApplyRequest)(nil),   // 8: ashlar.v1.LayoutApplyRequest
-	(*LayoutApplyAnswer)(nil),    // 9: ashlar.v1.LayoutApplyAnswer
-	(*LayoutHistoryRequest)(nil), // 10: ashlar.v1.LayoutHistoryRequest
-	(*LayoutHistoryAnswer)(nil),  // 11: ashlar.v1.LayoutHistoryAnswer
-	(*LayoutEvent)(nil),          // 12: ashlar.v1.LayoutEvent
-	(*JobListRequest)(nil),       // 13: ashlar.v1.JobListRequest
-	(*JobInfo)(nil),              // 14: ashlar.v1.JobInfo
-	(*JobListAnswer)(nil),        // 15: ashlar.v1.JobListAnswer
-	(*JobCancelRequest)(nil),     // 16: ashlar.v1.JobCancelRequest
-	(*JobCancelAnswer)(nil),      // 17: ashlar.v1.JobCancelAnswer
-	(*BlockNode)(nil),            // 18: ashlar.v1.BlockNode
-	(*Version)(nil),              // 19: ashlar.v1.Version
+	(MirrorState)(0),             // 0: ashlar.v1.MirrorState
+	(NodeChange_Kind)(0),         // 1: ashlar.v1.NodeChange.Kind
+	(*LayoutRequest)(nil),        // 2: ashlar.v1.LayoutRequest
+	(*Layout)(nil),               // 3: ashlar.v1.Layout
+	(*LayoutTable)(nil),          // 4: ashlar.v1.LayoutTable
+	(*NodeChange)(nil),           // 5: ashlar.v1.NodeChange
+	(*LayoutPlanRequest)(nil),    // 6: ashlar.v1.LayoutPlanRequest
+	(*LayoutPlanAnswer)(nil),     // 7: ashlar.v1.LayoutPlanAnswer
+	(*LayoutShare)(nil),          // 8: ashlar.v1.LayoutShare
+	(*LayoutApplyRequest)(nil),   // 9: ashlar.v1.LayoutApplyRequest
+	(*LayoutApplyAnswer)(nil),    // 10: ashlar.v1.LayoutApplyAnswer
+	(*LayoutHistoryRequest)(nil), // 11: ashlar.v1.LayoutHistoryRequest
+	(*LayoutHistoryAnswer)(nil),  // 12: ashlar.v1.LayoutHistoryAnswer
+	(*LayoutEvent)(nil),          // 13: ashlar.v1.LayoutEvent
+	(*JobListRequest)(nil),       // 14: ashlar.v1.JobListRequest
+	(*JobInfo)(nil),              // 15: ashlar.v1.JobInfo
+	(*JobListAnswer)(nil),        // 16: ashlar.v1.JobListAnswer
+	(*JobCancelRequest)(nil),     // 17: ashlar.v1.JobCancelRequest
+	(*JobCancelAnswer)(nil),      // 18: ashlar.v1.JobCancelAnswer
+	(*BlockNode)(nil),            // 19: ashlar.v1.BlockNode
+	(*Version)(nil),              // 20: ashlar.v1.Version
 }
 var file_wire_layout_proto_depIdxs = []int32{
-	18, // 0: ashlar.v1.Layout.nodes:type_name -> ashlar.v1.BlockNode
-	19, // 1: ashlar.v1.Layout.version:type_name -> ashlar.v1.Version
-	3,  // 2: ashlar.v1.Layout.own:type_name -> ashlar.v1.LayoutTable
-	3,  // 3: ashlar.v1.Layout.stripes:type_name -> ashlar.v1.LayoutTable
-	0,  // 4: ashlar.v1.NodeChange.kind:type_name -> ashlar.v1.NodeChange.Kind
-	4,  // 5: ashlar.v1.LayoutPlanRequest.changes:type_name -> ashlar.v1.NodeChange
-	4,  // 6: ashlar.v1.LayoutPlanAnswer.changes:type_name -> ashlar.v1.NodeChange
-	7,  // 7: ashlar.v1.LayoutPlanAnswer.shares:type_name -> ashlar.v1.LayoutShare
-	4,  // 8: ashlar.v1.LayoutApplyRequest.changes:type_name -> ashlar.v1.NodeChange
-	19, // 9: ashlar.v1.LayoutApplyAnswer.version:type_name -> ashlar.v1.Version
-	12, // 10: ashlar.v1.LayoutHistoryAnswer.layouts:type_name -> ashlar.v1.LayoutEvent
-	4,  // 11: ashlar.v1.LayoutEvent.changes:type_name -> ashlar.v1.NodeChange
-	19, // 12: ashlar.v1.LayoutEvent.applied:type_name -> ashlar.v1.Version
-	19, // 13: ashlar.v1.LayoutEvent.retired:type_name -> ashlar.v1.Version
-	14, // 14: ashlar.v1.JobListAnswer.jobs:type_name -> ashlar.v1.JobInfo
-	19, // 15: ashlar.v1.JobListAnswer.version:type_name -> ashlar.v1.Version
-	19, // 16: ashlar.v1.JobCancelAnswer.version:type_name -> ashlar.v1.Version
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	19, // 0: ashlar.v1.Layout.nodes:type_name -> ashlar.v1.BlockNode
+	20, // 1: ashlar.v1.Layout.version:type_name -> ashlar.v1.Version
+	4,  // 2: ashlar.v1.Layout.own:type_name -> ashlar.v1.LayoutTable
+	4,  // 3: ashlar.v1.Layout.stripes:type_name -> ashlar.v1.LayoutTable
+	0,  // 4: ashlar.v1.Layout.mirror:type_name -> ashlar.v1.MirrorState
+	1,  // 5: ashlar.v1.NodeChange.kind:type_name -> ashlar.v1.NodeChange.Kind
+	5,  // 6: ashlar.v1.LayoutPlanRequest.changes:type_name -> ashlar.v1.NodeChange
+	5,  // 7: ashlar.v1.LayoutPlanAnswer.changes:type_name -> ashlar.v1.NodeChange
+	8,  // 8: ashlar.v1.LayoutPlanAnswer.shares:type_name -> ashlar.v1.LayoutShare
+	5,  // 9: ashlar.v1.LayoutApplyRequest.changes:type_name -> ashlar.v1.NodeChange
+	20, // 10: ashlar.v1.LayoutApplyAnswer.version:type_name -> ashlar.v1.Version
+	13, // 11: ashlar.v1.LayoutHistoryAnswer.layouts:type_name -> ashlar.v1.LayoutEvent
+	5,  // 12: ashlar.v1.LayoutEvent.changes:type_name -> ashlar.v1.NodeChange
+	20, // 13: ashlar.v1.LayoutEvent.applied:type_name -> ashlar.v1.Version
+	20, // 14: ashlar.v1.LayoutEvent.retired:type_name -> ashlar.v1.Version
+	15, // 15: ashlar.v1.JobListAnswer.jobs:type_name -> ashlar.v1.JobInfo
+	20, // 16: ashlar.v1.JobListAnswer.version:type_name -> ashlar.v1.Version
+	20, // 17: ashlar.v1.JobCancelAnswer.version:type_name -> ashlar.v1.Version
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_wire_layout_proto_init() }
@@ -1604,7 +1677,7 @@ func file_wire_layout_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_layout_proto_rawDesc), len(file_wire_layout_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,

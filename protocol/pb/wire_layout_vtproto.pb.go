@@ -98,6 +98,13 @@ func (m *Layout) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Mirror != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Mirror))
+		i--
+		dAtA[i] = 0x55
+		i--
+		dAtA[i] = 0x80
+	}
 	if m.CollectsGarbage {
 		i--
 		if m.CollectsGarbage {
@@ -1297,6 +1304,9 @@ func (m *Layout) SizeVT() (n int) {
 	if m.CollectsGarbage {
 		n += 3
 	}
+	if m.Mirror != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.Mirror))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2287,6 +2297,25 @@ func (m *Layout) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.CollectsGarbage = bool(v != 0)
+		case 1360:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Mirror", wireType)
+			}
+			m.Mirror = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Mirror |= MirrorState(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

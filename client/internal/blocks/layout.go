@@ -41,10 +41,13 @@ type layout struct {
 	refused atomic.Bool
 	// hasStripes is set if this layout was requested with the placement tables for erasure-coded stripes.
 	hasStripes bool
+	// mayBeMirror is set for two machines (mirror.go).
+	mayBeMirror bool
 }
 
 func newLayout(a *pb.Layout, now time.Time) *layout {
 	l := &layout{response: a, nodes: make(map[protocol.NodeID]*pb.BlockNode, len(a.GetNodes())), fetched: now, avoid: listSlow(a.GetNodes())}
+	l.mayBeMirror = mayBeMirror(a)
 	for _, n := range a.GetNodes() {
 		l.nodes[protocol.NodeID(n.GetNode())] = n
 	}

@@ -225,7 +225,11 @@ func (d *delivery) runRound(ctx context.Context, refresh bool) (done bool, err e
 			return false, nil
 		}
 	}
-	return isStored(), nil
+	if !isStored() {
+		return false, nil
+	}
+	d.awaitMirror(ctx, need)
+	return true, nil
 }
 
 // candidates returns the nodes to try, the preferred ones first. healthy nodes are up,

@@ -37,7 +37,8 @@ func (f *Fleet) sendTouchBatch(ctx context.Context, bucket string, batch []*quer
 	claims := map[protocol.Hash][]protocol.Claim{}
 	f.touchAt(ctx, l, responding, refs, u, claims)
 	for _, q := range batch {
-		if found := claims[q.hash]; len(found) >= max(need.Awaited, 1) && l.isQuorum(claimants(found), need.Quorum) {
+		found := claims[q.hash]
+		if len(found) >= max(need.Awaited, 1) && l.isQuorum(claimants(found), need.Quorum) && !l.lacksMirrorCopy(found, need) {
 			q.response = slices.Clone(found)
 		}
 	}

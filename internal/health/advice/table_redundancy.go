@@ -17,6 +17,11 @@ var (
 		cause:  "Blocks have fewer reachable copies than their replication factor. The leader waits up to 2.5 seconds for the last copies of running writes.",
 		remedy: "Remove the cause that the finding names. Repair is automatic.",
 	})
+	MirrorBehind = define(Kind{
+		code: "mirror-behind", severity: warning, topic: topicRedundancy, page: "start/cluster.md",
+		cause:  "One of two machines may lack acknowledged writes, because it is or was unreachable, or has just joined.",
+		remedy: "Bring that machine back. It catches up by itself.",
+	})
 	CopiesBad = define(Kind{
 		code: "copies-bad", severity: warning, topic: topicRedundancy,
 		cause:  "A scrub has found copies with bit rot.",

@@ -51,6 +51,11 @@ func (j *judge) linkSymptoms() {
 	}
 	j.link(j.find(advice.TooFewBlockservers), advice.BlocksAtRisk)
 	j.link(j.find(advice.BlockserverUnreachable), advice.BlocksAtRisk, advice.StripesDegraded)
+	for _, f := range j.out {
+		if advice.IsAny(f, advice.BlockserverSilent, advice.MetaserverSilent, advice.DiskFailed, advice.BlocksAtRisk) {
+			j.link(f, advice.MirrorBehind)
+		}
+	}
 }
 
 // judgeSilentPlaces adds a finding for each zone of several machines, and each other machine with several servers, in which

@@ -131,7 +131,7 @@ func (c *Cluster) isBroken(a, b int) bool {
 
 // judgeMetadata determines whether the metadata survives the failure l. Raft acknowledges an entry once a majority of
 // voters has it, so no entry is lost unless the failed voters can form such a majority. Other members have the log too,
-// but may lag.
+// but may lag, unless they are a mirror.
 func (j *judge) judgeMetadata(l loss) pb.LossOutcome_Data {
 	var voters, votersLost, votersLeft, left int
 	for i, m := range j.Metaservers {
@@ -152,10 +152,23 @@ func (j *judge) judgeMetadata(l loss) pb.LossOutcome_Data {
 	switch {
 	case left == 0:
 		return lost
-	case !rules.KeepsAllEntries(voters, votersLost, votersLeft):
+	case !rules.KeepsAllEntries(voters, votersLost, votersLeft) && !j.sparesMirror(l):
 		return allButNewest
 	}
 	return kept
+}
+
+// sparesMirror reports whether the cluster is a mirror that is in sync, and l leaves one of its machines untouched.
+func (j *judge) sparesMirror(l loss) bool {
+	var hosts []string
+	for _, i := range l.metaservers {
+		hosts = append(hosts, j.Metaservers[i].Host)
+	}
+	for _, i := range l.nodes {
+		hosts = append(hosts, j.Nodes[i].Host)
+	}
+	isRunning := slices.ContainsFunc(j.Metaservers, func(m Metaserver) bool { return m.IsMirror && !m.Down })
+	return isRunning && !j.IsMirrorBehind && len(distinct(hosts)) == 1
 }
 
 // judgeBlocks determines whether the failure l loses data: existing blocks with all their copies on the failed nodes,
@@ -175,7 +188,7 @@ func (j *judge) judgeBlocks(l loss) pb.LossOutcome_Data {
 		return lost
 	}
 	mayHaveQuorum := !j.QuorumSpansZones || hasTwo(zones)
-	data := kept
+	data, isMirrored := kept, j.sparesMirror(l)
 	for _, i := range l.nodes {
 		for _, h := range j.holdersWith[i] {
 			count := 0
@@ -187,6 +200,7 @@ func (j *judge) judgeBlocks(l loss) pb.LossOutcome_Data {
 			switch {
 			case count == len(h.nodes):
 				return lost
+			case isMirrored:
 			case h.quorum > 0 && count >= h.quorum && (mayHaveQuorum || h.quorum == 1):
 				data = allButNewest
 			}

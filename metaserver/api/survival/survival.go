@@ -28,6 +28,8 @@ import (
 // Cluster describes the topology and redundancy from which fault tolerance is computed.
 type Cluster struct {
 	Metaservers []Metaserver
+	// IsMirrorBehind means that one machine of a mirror may lack acknowledged writes.
+	IsMirrorBehind bool
 	// BrokenLinks has the pairs of metaservers that cannot reach each other, as indexes into Metaservers.
 	BrokenLinks [][2]int
 	// Nodes are the blockservers that hold blocks or get new ones.
@@ -62,6 +64,8 @@ type Metaserver struct {
 	// Disk is the device number of its folder; 0: not known.
 	Disk        uint64
 	Voter, Down bool
+	// IsMirror is set for the metaserver on the second machine of a mirror.
+	IsMirror bool
 }
 
 // Node is a blockserver.
@@ -117,6 +121,7 @@ func (c *Cluster) withoutFaults() Cluster {
 	whole := *c
 	whole.Metaservers, whole.Nodes = slices.Clone(c.Metaservers), slices.Clone(c.Nodes)
 	whole.BrokenLinks, whole.Gateways, whole.Dependents, whole.UnheardGateway = nil, nil, nil, ""
+	whole.IsMirrorBehind = false
 	for i := range c.Metaservers {
 		whole.Metaservers[i].Down = false
 	}

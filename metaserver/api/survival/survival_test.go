@@ -42,6 +42,8 @@ func build(drawing string, copies, quorum int, change func(*Cluster)) Cluster {
 
 func spanZones(c *Cluster) { c.QuorumSpansZones = true }
 
+func asMirror(c *Cluster) { c.Metaservers[len(c.Metaservers)-1].IsMirror = true }
+
 func withoutLabels(c *Cluster) {
 	for i := range c.Metaservers {
 		c.Metaservers[i].Machine = ""
@@ -98,6 +100,12 @@ func TestSurvival(t *testing.T) {
 		{"two machines", "VN MN", 2, 1, nil, "one disk" + hurt + ", of machine a" + hurt + ", of machine b" + risky, ""},
 		{"two machines, two disks first", "VN,VN MN", 3, 2, nil, "one disk" + stops + ", of machine a" + hurt + ", of machine b" + well, ""},
 		{"two machines, one down", "VN mn", 2, 1, nil, "one disk" + hurt + ", of machine a" + hurt + ", of machine b" + risky, "a disk nor of a machine"},
+		{"a mirror", "VN MN", 2, 1, asMirror, "one disk" + stops + ", of machine a" + stops + ", of machine b" + well, ""},
+		{"a mirror, two disks first", "VN,VN MN", 3, 2, asMirror, "one disk" + stops + ", of machine a" + stops + ", of machine b" + well, ""},
+		{"a mirror that is behind", "VN MN", 2, 1, func(c *Cluster) {
+			asMirror(c)
+			c.IsMirrorBehind = true
+		}, "one disk" + stops + ", of machine a" + stops + ", of machine b" + well, "one disk" + hurt + ", of machine a" + hurt + ", of machine b" + risky},
 		{"three machines", "VN VN VN", 3, 2, spanZones, sturdy, ""},
 		{"three machines, one down", "VN VN vn", 3, 2, spanZones, sturdy, "one disk or one machine" + stops},
 		{"three machines of many disks", "VN,N,N VN,N VN,N N", 3, 2, spanZones, sturdy, ""},

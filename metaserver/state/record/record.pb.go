@@ -208,6 +208,7 @@ type Command struct {
 	//	*Command_SetNewBuckets
 	//	*Command_NoteFindings
 	//	*Command_BindKey
+	//	*Command_ChangeMirror
 	//	*Command_Undo
 	Body isCommand_Body `protobuf_oneof:"body"`
 	// The id of the CA that has issued the sender's certificate, if the command makes
@@ -1303,6 +1304,15 @@ func (x *Command) GetBindKey() *BindKey {
 	return nil
 }
 
+func (x *Command) GetChangeMirror() *ChangeMirror {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ChangeMirror); ok {
+			return x.ChangeMirror
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetUndo() *pb.CopyPastRequest {
 	if x != nil {
 		if x, ok := x.Body.(*Command_Undo); ok {
@@ -1773,6 +1783,10 @@ type Command_BindKey struct {
 	BindKey *BindKey `protobuf:"bytes,1330,opt,name=bind_key,json=bindKey,proto3,oneof"` // from feature level 10 on
 }
 
+type Command_ChangeMirror struct {
+	ChangeMirror *ChangeMirror `protobuf:"bytes,1360,opt,name=change_mirror,json=changeMirror,proto3,oneof"` // from feature level 10 on
+}
+
 type Command_Undo struct {
 	Undo *pb.CopyPastRequest `protobuf:"bytes,1400,opt,name=undo,proto3,oneof"` // from feature level 10 on
 }
@@ -1988,6 +2002,8 @@ func (*Command_SetNewBuckets) isCommand_Body() {}
 func (*Command_NoteFindings) isCommand_Body() {}
 
 func (*Command_BindKey) isCommand_Body() {}
+
+func (*Command_ChangeMirror) isCommand_Body() {}
 
 func (*Command_Undo) isCommand_Body() {}
 
@@ -2532,6 +2548,8 @@ type Cluster struct {
 	// next one to evict is looked for.
 	AuditSummaries      uint32 `protobuf:"varint,1120,opt,name=audit_summaries,json=auditSummaries,proto3" json:"audit_summaries,omitempty"`
 	AuditEvictionCursor []byte `protobuf:"bytes,1121,opt,name=audit_eviction_cursor,json=auditEvictionCursor,proto3" json:"audit_eviction_cursor,omitempty"`
+	// From feature level 10 on; set only for two machines.
+	Mirror *Mirror `protobuf:"bytes,1360,opt,name=mirror,proto3" json:"mirror,omitempty"`
 	// From feature level 10 on (state/sender_record.go): the number of the newest sender, and when that level came into
 	// force, unless the cluster began with it.
 	LastSender    uint64  `protobuf:"varint,1400,opt,name=last_sender,json=lastSender,proto3" json:"last_sender,omitempty"`
@@ -3123,6 +3141,13 @@ func (x *Cluster) GetAuditEvictionCursor() []byte {
 	return nil
 }
 
+func (x *Cluster) GetMirror() *Mirror {
+	if x != nil {
+		return x.Mirror
+	}
+	return nil
+}
+
 func (x *Cluster) GetLastSender() uint64 {
 	if x != nil {
 		return x.LastSender
@@ -3269,7 +3294,7 @@ const file_record_proto_rawDesc = "" +
 	"\frecord.proto\x12\x10ashlar.record.v1\x1a\x13record_backup.proto\x1a\x12record_block.proto\x1a\x13record_bucket.proto\x1a\x11record_cert.proto\x1a\x14record_cluster.proto\x1a\x11record_feed.proto\x1a\x15record_identity.proto\x1a\x10record_key.proto\x1a\x13record_layout.proto\x1a\x16record_lifecycle.proto\x1a\x11record_lock.proto\x1a\x11record_node.proto\x1a\x13record_object.proto\x1a\x13record_prefix.proto\x1a\x12record_quota.proto\x1a\x14record_session.proto\x1a\x15record_snapshot.proto\x1a\x13record_stripe.proto\x1a\x12record_trash.proto\x1a\x13record_upload.proto\x1a\x14record_webhook.proto\x1a\n" +
 	"wire.proto\x1a\x15wire_attributes.proto\x1a\x10wire_block.proto\x1a\x11wire_bucket.proto\x1a\x0fwire_cert.proto\x1a\x12wire_cluster.proto\x1a\x0fwire_feed.proto\x1a\x13wire_identity.proto\x1a\x11wire_import.proto\x1a\x0fwire_lock.proto\x1a\x0fwire_node.proto\x1a\x11wire_object.proto\x1a\x11wire_prefix.proto\x1a\x13wire_snapshot.proto\x1a\x11wire_stripe.proto\x1a\x10wire_trash.proto\x1a\x11wire_upload.proto\x1a\x12wire_webhook.proto\">\n" +
 	"\x05Entry\x125\n" +
-	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xd4<\n" +
+	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\x9c=\n" +
 	"\aCommand\x12\x1e\n" +
 	"\vnow_unix_ms\x18\x01 \x01(\x03R\tnowUnixMs\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\tR\arequest\x12\x15\n" +
@@ -3411,7 +3436,9 @@ const file_record_proto_rawDesc = "" +
 	"\x0fset_new_buckets\x18\xd5\x02 \x01(\v2\x15.ashlar.v1.NewBucketsH\x00R\rsetNewBuckets\x12A\n" +
 	"\rnote_findings\x18\xe0\b \x01(\v2\x19.ashlar.v1.FindingHistoryH\x00R\fnoteFindings\x127\n" +
 	"\bbind_key\x18\xb2\n" +
-	" \x01(\v2\x19.ashlar.record.v1.BindKeyH\x00R\abindKey\x121\n" +
+	" \x01(\v2\x19.ashlar.record.v1.BindKeyH\x00R\abindKey\x12F\n" +
+	"\rchange_mirror\x18\xd0\n" +
+	" \x01(\v2\x1e.ashlar.record.v1.ChangeMirrorH\x00R\fchangeMirror\x121\n" +
 	"\x04undo\x18\xf8\n" +
 	" \x01(\v2\x1a.ashlar.v1.CopyPastRequestH\x00R\x04undo\x12!\n" +
 	"\fby_authority\x18L \x01(\fR\vbyAuthority\x126\n" +
@@ -3445,7 +3472,7 @@ const file_record_proto_rawDesc = "" +
 	"\x04body\"B\n" +
 	"\fEffectResult\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\rR\aapplied\x12\x18\n" +
-	"\aignored\x18\x02 \x01(\rR\aignored\"\x94\x1b\n" +
+	"\aignored\x18\x02 \x01(\rR\aignored\"\xc7\x1b\n" +
 	"\aCluster\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x1e\n" +
 	"\n" +
@@ -3540,7 +3567,9 @@ const file_record_proto_rawDesc = "" +
 	"\fwrong_parity\x18\xd5\x02 \x01(\v2\x16.ashlar.v1.WrongParityR\vwrongParity\x12:\n" +
 	"\faccess_rules\x18\xe8\a \x01(\v2\x16.ashlar.v1.AccessRulesR\vaccessRules\x12(\n" +
 	"\x0faudit_summaries\x18\xe0\b \x01(\rR\x0eauditSummaries\x123\n" +
-	"\x15audit_eviction_cursor\x18\xe1\b \x01(\fR\x13auditEvictionCursor\x12 \n" +
+	"\x15audit_eviction_cursor\x18\xe1\b \x01(\fR\x13auditEvictionCursor\x121\n" +
+	"\x06mirror\x18\xd0\n" +
+	" \x01(\v2\x18.ashlar.record.v1.MirrorR\x06mirror\x12 \n" +
 	"\vlast_sender\x18\xf8\n" +
 	" \x01(\x04R\n" +
 	"lastSender\x12>\n" +
@@ -3682,33 +3711,35 @@ var file_record_proto_goTypes = []any{
 	(*pb.NewBuckets)(nil),               // 108: ashlar.v1.NewBuckets
 	(*pb.FindingHistory)(nil),           // 109: ashlar.v1.FindingHistory
 	(*BindKey)(nil),                     // 110: ashlar.record.v1.BindKey
-	(*AccessCheck)(nil),                 // 111: ashlar.record.v1.AccessCheck
-	(*pb.Actor)(nil),                    // 112: ashlar.v1.Actor
-	(*pb.CommitAnswer)(nil),             // 113: ashlar.v1.CommitAnswer
-	(*pb.DeleteAnswer)(nil),             // 114: ashlar.v1.DeleteAnswer
-	(*pb.UploadCreateAnswer)(nil),       // 115: ashlar.v1.UploadCreateAnswer
-	(*pb.RegisterAnswer)(nil),           // 116: ashlar.v1.RegisterAnswer
-	(*pb.ClaimsAnswer)(nil),             // 117: ashlar.v1.ClaimsAnswer
-	(*UnreferenceResult)(nil),           // 118: ashlar.record.v1.UnreferenceResult
-	(*DigestResult)(nil),                // 119: ashlar.record.v1.DigestResult
-	(*pb.UndeleteAnswer)(nil),           // 120: ashlar.v1.UndeleteAnswer
-	(*pb.BucketChangeAnswer)(nil),       // 121: ashlar.v1.BucketChangeAnswer
-	(*EmptyTrashResult)(nil),            // 122: ashlar.record.v1.EmptyTrashResult
-	(*pb.SnapshotAnswer)(nil),           // 123: ashlar.v1.SnapshotAnswer
-	(*ScheduleResult)(nil),              // 124: ashlar.record.v1.ScheduleResult
-	(*ExpireResult)(nil),                // 125: ashlar.record.v1.ExpireResult
-	(*PrefixStepResult)(nil),            // 126: ashlar.record.v1.PrefixStepResult
-	(*IdentityResult)(nil),              // 127: ashlar.record.v1.IdentityResult
-	(*Settings)(nil),                    // 128: ashlar.record.v1.Settings
-	(*pb.Counters)(nil),                 // 129: ashlar.v1.Counters
-	(*Suspect)(nil),                     // 130: ashlar.record.v1.Suspect
-	(*Past)(nil),                        // 131: ashlar.record.v1.Past
-	(*BackupPin)(nil),                   // 132: ashlar.record.v1.BackupPin
-	(*Locks)(nil),                       // 133: ashlar.record.v1.Locks
-	(*pb.CodeUse)(nil),                  // 134: ashlar.v1.CodeUse
-	(*pb.WrongParity)(nil),              // 135: ashlar.v1.WrongParity
-	(*pb.AccessRules)(nil),              // 136: ashlar.v1.AccessRules
-	(*Moment)(nil),                      // 137: ashlar.record.v1.Moment
+	(*ChangeMirror)(nil),                // 111: ashlar.record.v1.ChangeMirror
+	(*AccessCheck)(nil),                 // 112: ashlar.record.v1.AccessCheck
+	(*pb.Actor)(nil),                    // 113: ashlar.v1.Actor
+	(*pb.CommitAnswer)(nil),             // 114: ashlar.v1.CommitAnswer
+	(*pb.DeleteAnswer)(nil),             // 115: ashlar.v1.DeleteAnswer
+	(*pb.UploadCreateAnswer)(nil),       // 116: ashlar.v1.UploadCreateAnswer
+	(*pb.RegisterAnswer)(nil),           // 117: ashlar.v1.RegisterAnswer
+	(*pb.ClaimsAnswer)(nil),             // 118: ashlar.v1.ClaimsAnswer
+	(*UnreferenceResult)(nil),           // 119: ashlar.record.v1.UnreferenceResult
+	(*DigestResult)(nil),                // 120: ashlar.record.v1.DigestResult
+	(*pb.UndeleteAnswer)(nil),           // 121: ashlar.v1.UndeleteAnswer
+	(*pb.BucketChangeAnswer)(nil),       // 122: ashlar.v1.BucketChangeAnswer
+	(*EmptyTrashResult)(nil),            // 123: ashlar.record.v1.EmptyTrashResult
+	(*pb.SnapshotAnswer)(nil),           // 124: ashlar.v1.SnapshotAnswer
+	(*ScheduleResult)(nil),              // 125: ashlar.record.v1.ScheduleResult
+	(*ExpireResult)(nil),                // 126: ashlar.record.v1.ExpireResult
+	(*PrefixStepResult)(nil),            // 127: ashlar.record.v1.PrefixStepResult
+	(*IdentityResult)(nil),              // 128: ashlar.record.v1.IdentityResult
+	(*Settings)(nil),                    // 129: ashlar.record.v1.Settings
+	(*pb.Counters)(nil),                 // 130: ashlar.v1.Counters
+	(*Suspect)(nil),                     // 131: ashlar.record.v1.Suspect
+	(*Past)(nil),                        // 132: ashlar.record.v1.Past
+	(*BackupPin)(nil),                   // 133: ashlar.record.v1.BackupPin
+	(*Locks)(nil),                       // 134: ashlar.record.v1.Locks
+	(*pb.CodeUse)(nil),                  // 135: ashlar.v1.CodeUse
+	(*pb.WrongParity)(nil),              // 136: ashlar.v1.WrongParity
+	(*pb.AccessRules)(nil),              // 137: ashlar.v1.AccessRules
+	(*Mirror)(nil),                      // 138: ashlar.record.v1.Mirror
+	(*Moment)(nil),                      // 139: ashlar.record.v1.Moment
 }
 var file_record_proto_depIdxs = []int32{
 	1,   // 0: ashlar.record.v1.Entry.commands:type_name -> ashlar.record.v1.Command
@@ -3820,60 +3851,62 @@ var file_record_proto_depIdxs = []int32{
 	108, // 106: ashlar.record.v1.Command.set_new_buckets:type_name -> ashlar.v1.NewBuckets
 	109, // 107: ashlar.record.v1.Command.note_findings:type_name -> ashlar.v1.FindingHistory
 	110, // 108: ashlar.record.v1.Command.bind_key:type_name -> ashlar.record.v1.BindKey
-	57,  // 109: ashlar.record.v1.Command.undo:type_name -> ashlar.v1.CopyPastRequest
-	111, // 110: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
-	112, // 111: ashlar.record.v1.Command.actor:type_name -> ashlar.v1.Actor
-	7,   // 112: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
-	113, // 113: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
-	114, // 114: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
-	115, // 115: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
-	116, // 116: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
-	117, // 117: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
-	118, // 118: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
-	119, // 119: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
-	3,   // 120: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
-	120, // 121: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
-	121, // 122: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
-	122, // 123: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
-	123, // 124: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
-	124, // 125: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
-	125, // 126: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
-	126, // 127: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
-	127, // 128: ashlar.record.v1.Result.identity:type_name -> ashlar.record.v1.IdentityResult
-	7,   // 129: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
-	7,   // 130: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
-	128, // 131: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
-	7,   // 132: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
-	129, // 133: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
-	7,   // 134: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
-	130, // 135: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
-	128, // 136: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
-	7,   // 137: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
-	7,   // 138: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
-	7,   // 139: ashlar.record.v1.Cluster.limits_changed:type_name -> ashlar.v1.Version
-	7,   // 140: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
-	7,   // 141: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
-	131, // 142: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
-	7,   // 143: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
-	132, // 144: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
-	7,   // 145: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
-	128, // 146: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
-	7,   // 147: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
-	7,   // 148: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
-	133, // 149: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
-	134, // 150: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
-	7,   // 151: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
-	7,   // 152: ashlar.record.v1.Cluster.sessions_ended:type_name -> ashlar.v1.Version
-	7,   // 153: ashlar.record.v1.Cluster.keys_shared:type_name -> ashlar.v1.Version
-	108, // 154: ashlar.record.v1.Cluster.new_buckets:type_name -> ashlar.v1.NewBuckets
-	135, // 155: ashlar.record.v1.Cluster.wrong_parity:type_name -> ashlar.v1.WrongParity
-	136, // 156: ashlar.record.v1.Cluster.access_rules:type_name -> ashlar.v1.AccessRules
-	137, // 157: ashlar.record.v1.Cluster.senders_since:type_name -> ashlar.record.v1.Moment
-	158, // [158:158] is the sub-list for method output_type
-	158, // [158:158] is the sub-list for method input_type
-	158, // [158:158] is the sub-list for extension type_name
-	158, // [158:158] is the sub-list for extension extendee
-	0,   // [0:158] is the sub-list for field type_name
+	111, // 109: ashlar.record.v1.Command.change_mirror:type_name -> ashlar.record.v1.ChangeMirror
+	57,  // 110: ashlar.record.v1.Command.undo:type_name -> ashlar.v1.CopyPastRequest
+	112, // 111: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
+	113, // 112: ashlar.record.v1.Command.actor:type_name -> ashlar.v1.Actor
+	7,   // 113: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
+	114, // 114: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
+	115, // 115: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
+	116, // 116: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
+	117, // 117: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
+	118, // 118: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
+	119, // 119: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
+	120, // 120: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
+	3,   // 121: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
+	121, // 122: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
+	122, // 123: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
+	123, // 124: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
+	124, // 125: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
+	125, // 126: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
+	126, // 127: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
+	127, // 128: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
+	128, // 129: ashlar.record.v1.Result.identity:type_name -> ashlar.record.v1.IdentityResult
+	7,   // 130: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
+	7,   // 131: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
+	129, // 132: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
+	7,   // 133: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
+	130, // 134: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
+	7,   // 135: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
+	131, // 136: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
+	129, // 137: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
+	7,   // 138: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
+	7,   // 139: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
+	7,   // 140: ashlar.record.v1.Cluster.limits_changed:type_name -> ashlar.v1.Version
+	7,   // 141: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
+	7,   // 142: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
+	132, // 143: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
+	7,   // 144: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
+	133, // 145: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
+	7,   // 146: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
+	129, // 147: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
+	7,   // 148: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
+	7,   // 149: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
+	134, // 150: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
+	135, // 151: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
+	7,   // 152: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
+	7,   // 153: ashlar.record.v1.Cluster.sessions_ended:type_name -> ashlar.v1.Version
+	7,   // 154: ashlar.record.v1.Cluster.keys_shared:type_name -> ashlar.v1.Version
+	108, // 155: ashlar.record.v1.Cluster.new_buckets:type_name -> ashlar.v1.NewBuckets
+	136, // 156: ashlar.record.v1.Cluster.wrong_parity:type_name -> ashlar.v1.WrongParity
+	137, // 157: ashlar.record.v1.Cluster.access_rules:type_name -> ashlar.v1.AccessRules
+	138, // 158: ashlar.record.v1.Cluster.mirror:type_name -> ashlar.record.v1.Mirror
+	139, // 159: ashlar.record.v1.Cluster.senders_since:type_name -> ashlar.record.v1.Moment
+	160, // [160:160] is the sub-list for method output_type
+	160, // [160:160] is the sub-list for method input_type
+	160, // [160:160] is the sub-list for extension type_name
+	160, // [160:160] is the sub-list for extension extendee
+	0,   // [0:160] is the sub-list for field type_name
 }
 
 func init() { file_record_proto_init() }
@@ -4009,6 +4042,7 @@ func file_record_proto_init() {
 		(*Command_SetNewBuckets)(nil),
 		(*Command_NoteFindings)(nil),
 		(*Command_BindKey)(nil),
+		(*Command_ChangeMirror)(nil),
 		(*Command_Undo)(nil),
 	}
 	file_record_proto_msgTypes[2].OneofWrappers = []any{

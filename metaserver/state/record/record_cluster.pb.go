@@ -24,6 +24,66 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type ChangeMirror_Step int32
+
+const (
+	// Writes no longer wait.
+	ChangeMirror_PAUSE ChangeMirror_Step = 0
+	// Writes wait for member, whose machine has these nodes.
+	ChangeMirror_START ChangeMirror_Step = 1
+	// The next block records are counted.
+	ChangeMirror_COUNT ChangeMirror_Step = 2
+	// The member has the entry waits_since.
+	ChangeMirror_CONFIRM ChangeMirror_Step = 3
+	// The cluster no longer has two machines.
+	ChangeMirror_END ChangeMirror_Step = 4
+)
+
+// Enum value maps for ChangeMirror_Step.
+var (
+	ChangeMirror_Step_name = map[int32]string{
+		0: "PAUSE",
+		1: "START",
+		2: "COUNT",
+		3: "CONFIRM",
+		4: "END",
+	}
+	ChangeMirror_Step_value = map[string]int32{
+		"PAUSE":   0,
+		"START":   1,
+		"COUNT":   2,
+		"CONFIRM": 3,
+		"END":     4,
+	}
+)
+
+func (x ChangeMirror_Step) Enum() *ChangeMirror_Step {
+	p := new(ChangeMirror_Step)
+	*p = x
+	return p
+}
+
+func (x ChangeMirror_Step) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ChangeMirror_Step) Descriptor() protoreflect.EnumDescriptor {
+	return file_record_cluster_proto_enumTypes[0].Descriptor()
+}
+
+func (ChangeMirror_Step) Type() protoreflect.EnumType {
+	return &file_record_cluster_proto_enumTypes[0]
+}
+
+func (x ChangeMirror_Step) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ChangeMirror_Step.Descriptor instead.
+func (ChangeMirror_Step) EnumDescriptor() ([]byte, []int) {
+	return file_record_cluster_proto_rawDescGZIP(), []int{14, 0}
+}
+
 // Bootstrap is the first entry of a cluster's log.
 type Bootstrap struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -907,6 +967,172 @@ func (x *MetaMember) GetZone() string {
 	return ""
 }
 
+// Mirror is the second of two machines, from feature level 10 on (state/cluster_mirror.go).
+type Mirror struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its metaserver, and its nodes in ascending order.
+	Member string   `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
+	Nodes  []uint32 `protobuf:"varint,2,rep,packed,name=nodes,proto3" json:"nodes,omitempty"`
+	// The index of the entry from which writes wait for the member; 0 while they do not.
+	WaitsSince uint64 `protobuf:"varint,3,opt,name=waits_since,json=waitsSince,proto3" json:"waits_since,omitempty"`
+	// The member is known to have that entry.
+	Confirmed bool `protobuf:"varint,4,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
+	// unmirrored_blocks includes all block records, or else those with hashes up to count_cursor.
+	Counted          bool   `protobuf:"varint,5,opt,name=counted,proto3" json:"counted,omitempty"`
+	CountCursor      []byte `protobuf:"bytes,6,opt,name=count_cursor,json=countCursor,proto3" json:"count_cursor,omitempty"`
+	UnmirroredBlocks uint64 `protobuf:"varint,7,opt,name=unmirrored_blocks,json=unmirroredBlocks,proto3" json:"unmirrored_blocks,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *Mirror) Reset() {
+	*x = Mirror{}
+	mi := &file_record_cluster_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Mirror) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Mirror) ProtoMessage() {}
+
+func (x *Mirror) ProtoReflect() protoreflect.Message {
+	mi := &file_record_cluster_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Mirror.ProtoReflect.Descriptor instead.
+func (*Mirror) Descriptor() ([]byte, []int) {
+	return file_record_cluster_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Mirror) GetMember() string {
+	if x != nil {
+		return x.Member
+	}
+	return ""
+}
+
+func (x *Mirror) GetNodes() []uint32 {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *Mirror) GetWaitsSince() uint64 {
+	if x != nil {
+		return x.WaitsSince
+	}
+	return 0
+}
+
+func (x *Mirror) GetConfirmed() bool {
+	if x != nil {
+		return x.Confirmed
+	}
+	return false
+}
+
+func (x *Mirror) GetCounted() bool {
+	if x != nil {
+		return x.Counted
+	}
+	return false
+}
+
+func (x *Mirror) GetCountCursor() []byte {
+	if x != nil {
+		return x.CountCursor
+	}
+	return nil
+}
+
+func (x *Mirror) GetUnmirroredBlocks() uint64 {
+	if x != nil {
+		return x.UnmirroredBlocks
+	}
+	return 0
+}
+
+// ChangeMirror changes Cluster.mirror.
+type ChangeMirror struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Step          ChangeMirror_Step      `protobuf:"varint,1,opt,name=step,proto3,enum=ashlar.record.v1.ChangeMirror_Step" json:"step,omitempty"`
+	Member        string                 `protobuf:"bytes,2,opt,name=member,proto3" json:"member,omitempty"`
+	Nodes         []uint32               `protobuf:"varint,3,rep,packed,name=nodes,proto3" json:"nodes,omitempty"`
+	WaitsSince    uint64                 `protobuf:"varint,4,opt,name=waits_since,json=waitsSince,proto3" json:"waits_since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeMirror) Reset() {
+	*x = ChangeMirror{}
+	mi := &file_record_cluster_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeMirror) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeMirror) ProtoMessage() {}
+
+func (x *ChangeMirror) ProtoReflect() protoreflect.Message {
+	mi := &file_record_cluster_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeMirror.ProtoReflect.Descriptor instead.
+func (*ChangeMirror) Descriptor() ([]byte, []int) {
+	return file_record_cluster_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *ChangeMirror) GetStep() ChangeMirror_Step {
+	if x != nil {
+		return x.Step
+	}
+	return ChangeMirror_PAUSE
+}
+
+func (x *ChangeMirror) GetMember() string {
+	if x != nil {
+		return x.Member
+	}
+	return ""
+}
+
+func (x *ChangeMirror) GetNodes() []uint32 {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *ChangeMirror) GetWaitsSince() uint64 {
+	if x != nil {
+		return x.WaitsSince
+	}
+	return 0
+}
+
 var File_record_cluster_proto protoreflect.FileDescriptor
 
 const file_record_cluster_proto_rawDesc = "" +
@@ -983,7 +1209,28 @@ const file_record_cluster_proto_rawDesc = "" +
 	"encryption\x18\xb6\x02 \x01(\v2\x1b.ashlar.v1.FolderEncryptionR\n" +
 	"encryption\x12:\n" +
 	"\faccess_flags\x18\xe8\a \x01(\v2\x16.ashlar.v1.AccessFlagsR\vaccessFlags\x12\x13\n" +
-	"\x04zone\x18\x94\t \x01(\tR\x04zoneB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
+	"\x04zone\x18\x94\t \x01(\tR\x04zone\"\xdf\x01\n" +
+	"\x06Mirror\x12\x16\n" +
+	"\x06member\x18\x01 \x01(\tR\x06member\x12\x14\n" +
+	"\x05nodes\x18\x02 \x03(\rR\x05nodes\x12\x1f\n" +
+	"\vwaits_since\x18\x03 \x01(\x04R\n" +
+	"waitsSince\x12\x1c\n" +
+	"\tconfirmed\x18\x04 \x01(\bR\tconfirmed\x12\x18\n" +
+	"\acounted\x18\x05 \x01(\bR\acounted\x12!\n" +
+	"\fcount_cursor\x18\x06 \x01(\fR\vcountCursor\x12+\n" +
+	"\x11unmirrored_blocks\x18\a \x01(\x04R\x10unmirroredBlocks\"\xd5\x01\n" +
+	"\fChangeMirror\x127\n" +
+	"\x04step\x18\x01 \x01(\x0e2#.ashlar.record.v1.ChangeMirror.StepR\x04step\x12\x16\n" +
+	"\x06member\x18\x02 \x01(\tR\x06member\x12\x14\n" +
+	"\x05nodes\x18\x03 \x03(\rR\x05nodes\x12\x1f\n" +
+	"\vwaits_since\x18\x04 \x01(\x04R\n" +
+	"waitsSince\"=\n" +
+	"\x04Step\x12\t\n" +
+	"\x05PAUSE\x10\x00\x12\t\n" +
+	"\x05START\x10\x01\x12\t\n" +
+	"\x05COUNT\x10\x02\x12\v\n" +
+	"\aCONFIRM\x10\x03\x12\a\n" +
+	"\x03END\x10\x04B9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
 
 var (
 	file_record_cluster_proto_rawDescOnce sync.Once
@@ -997,45 +1244,50 @@ func file_record_cluster_proto_rawDescGZIP() []byte {
 	return file_record_cluster_proto_rawDescData
 }
 
-var file_record_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_record_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_record_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_record_cluster_proto_goTypes = []any{
-	(*Bootstrap)(nil),            // 0: ashlar.record.v1.Bootstrap
-	(*Settings)(nil),             // 1: ashlar.record.v1.Settings
-	(*SetRedundancy)(nil),        // 2: ashlar.record.v1.SetRedundancy
-	(*RequireEncryption)(nil),    // 3: ashlar.record.v1.RequireEncryption
-	(*NodeEncryption)(nil),       // 4: ashlar.record.v1.NodeEncryption
-	(*PutSettings)(nil),          // 5: ashlar.record.v1.PutSettings
-	(*PutMetaMember)(nil),        // 6: ashlar.record.v1.PutMetaMember
-	(*RemoveMetaMember)(nil),     // 7: ashlar.record.v1.RemoveMetaMember
-	(*MarkDigest)(nil),           // 8: ashlar.record.v1.MarkDigest
-	(*CompareDigest)(nil),        // 9: ashlar.record.v1.CompareDigest
-	(*Tick)(nil),                 // 10: ashlar.record.v1.Tick
-	(*DigestResult)(nil),         // 11: ashlar.record.v1.DigestResult
-	(*MetaMember)(nil),           // 12: ashlar.record.v1.MetaMember
-	(*pb.Version)(nil),           // 13: ashlar.v1.Version
-	(*pb.ClusterSetRequest)(nil), // 14: ashlar.v1.ClusterSetRequest
-	(pb.EncryptionState)(0),      // 15: ashlar.v1.EncryptionState
-	(*pb.FolderEncryption)(nil),  // 16: ashlar.v1.FolderEncryption
-	(*pb.AccessFlags)(nil),       // 17: ashlar.v1.AccessFlags
+	(ChangeMirror_Step)(0),       // 0: ashlar.record.v1.ChangeMirror.Step
+	(*Bootstrap)(nil),            // 1: ashlar.record.v1.Bootstrap
+	(*Settings)(nil),             // 2: ashlar.record.v1.Settings
+	(*SetRedundancy)(nil),        // 3: ashlar.record.v1.SetRedundancy
+	(*RequireEncryption)(nil),    // 4: ashlar.record.v1.RequireEncryption
+	(*NodeEncryption)(nil),       // 5: ashlar.record.v1.NodeEncryption
+	(*PutSettings)(nil),          // 6: ashlar.record.v1.PutSettings
+	(*PutMetaMember)(nil),        // 7: ashlar.record.v1.PutMetaMember
+	(*RemoveMetaMember)(nil),     // 8: ashlar.record.v1.RemoveMetaMember
+	(*MarkDigest)(nil),           // 9: ashlar.record.v1.MarkDigest
+	(*CompareDigest)(nil),        // 10: ashlar.record.v1.CompareDigest
+	(*Tick)(nil),                 // 11: ashlar.record.v1.Tick
+	(*DigestResult)(nil),         // 12: ashlar.record.v1.DigestResult
+	(*MetaMember)(nil),           // 13: ashlar.record.v1.MetaMember
+	(*Mirror)(nil),               // 14: ashlar.record.v1.Mirror
+	(*ChangeMirror)(nil),         // 15: ashlar.record.v1.ChangeMirror
+	(*pb.Version)(nil),           // 16: ashlar.v1.Version
+	(*pb.ClusterSetRequest)(nil), // 17: ashlar.v1.ClusterSetRequest
+	(pb.EncryptionState)(0),      // 18: ashlar.v1.EncryptionState
+	(*pb.FolderEncryption)(nil),  // 19: ashlar.v1.FolderEncryption
+	(*pb.AccessFlags)(nil),       // 20: ashlar.v1.AccessFlags
 }
 var file_record_cluster_proto_depIdxs = []int32{
-	1,  // 0: ashlar.record.v1.Bootstrap.settings:type_name -> ashlar.record.v1.Settings
-	13, // 1: ashlar.record.v1.SetRedundancy.if_version:type_name -> ashlar.v1.Version
-	14, // 2: ashlar.record.v1.SetRedundancy.asked:type_name -> ashlar.v1.ClusterSetRequest
-	4,  // 3: ashlar.record.v1.RequireEncryption.observed:type_name -> ashlar.record.v1.NodeEncryption
-	15, // 4: ashlar.record.v1.NodeEncryption.state:type_name -> ashlar.v1.EncryptionState
-	1,  // 5: ashlar.record.v1.PutSettings.settings:type_name -> ashlar.record.v1.Settings
-	13, // 6: ashlar.record.v1.PutSettings.if_version:type_name -> ashlar.v1.Version
-	12, // 7: ashlar.record.v1.PutMetaMember.member:type_name -> ashlar.record.v1.MetaMember
-	13, // 8: ashlar.record.v1.CompareDigest.mark:type_name -> ashlar.v1.Version
-	13, // 9: ashlar.record.v1.DigestResult.mark:type_name -> ashlar.v1.Version
-	16, // 10: ashlar.record.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
-	17, // 11: ashlar.record.v1.MetaMember.access_flags:type_name -> ashlar.v1.AccessFlags
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	2,  // 0: ashlar.record.v1.Bootstrap.settings:type_name -> ashlar.record.v1.Settings
+	16, // 1: ashlar.record.v1.SetRedundancy.if_version:type_name -> ashlar.v1.Version
+	17, // 2: ashlar.record.v1.SetRedundancy.asked:type_name -> ashlar.v1.ClusterSetRequest
+	5,  // 3: ashlar.record.v1.RequireEncryption.observed:type_name -> ashlar.record.v1.NodeEncryption
+	18, // 4: ashlar.record.v1.NodeEncryption.state:type_name -> ashlar.v1.EncryptionState
+	2,  // 5: ashlar.record.v1.PutSettings.settings:type_name -> ashlar.record.v1.Settings
+	16, // 6: ashlar.record.v1.PutSettings.if_version:type_name -> ashlar.v1.Version
+	13, // 7: ashlar.record.v1.PutMetaMember.member:type_name -> ashlar.record.v1.MetaMember
+	16, // 8: ashlar.record.v1.CompareDigest.mark:type_name -> ashlar.v1.Version
+	16, // 9: ashlar.record.v1.DigestResult.mark:type_name -> ashlar.v1.Version
+	19, // 10: ashlar.record.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
+	20, // 11: ashlar.record.v1.MetaMember.access_flags:type_name -> ashlar.v1.AccessFlags
+	0,  // 12: ashlar.record.v1.ChangeMirror.step:type_name -> ashlar.record.v1.ChangeMirror.Step
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_record_cluster_proto_init() }
@@ -1048,13 +1300,14 @@ func file_record_cluster_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_record_cluster_proto_rawDesc), len(file_record_cluster_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   13,
+			NumEnums:      1,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_record_cluster_proto_goTypes,
 		DependencyIndexes: file_record_cluster_proto_depIdxs,
+		EnumInfos:         file_record_cluster_proto_enumTypes,
 		MessageInfos:      file_record_cluster_proto_msgTypes,
 	}.Build()
 	File_record_cluster_proto = out.File

@@ -2853,6 +2853,27 @@ func (m *Command_BindKey) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	}
 	return len(dAtA) - i, nil
 }
+func (m *Command_ChangeMirror) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *Command_ChangeMirror) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	i := len(dAtA)
+	if m.ChangeMirror != nil {
+		size, err := m.ChangeMirror.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x55
+		i--
+		dAtA[i] = 0x82
+	}
+	return len(dAtA) - i, nil
+}
 func (m *Command_Undo) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
@@ -3479,6 +3500,18 @@ func (m *Cluster) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		dAtA[i] = 0x57
 		i--
 		dAtA[i] = 0xc0
+	}
+	if m.Mirror != nil {
+		size, err := m.Mirror.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x55
+		i--
+		dAtA[i] = 0x82
 	}
 	if len(m.AuditEvictionCursor) > 0 {
 		i -= len(m.AuditEvictionCursor)
@@ -6145,6 +6178,18 @@ func (m *Command_BindKey) SizeVT() (n int) {
 	}
 	return n
 }
+func (m *Command_ChangeMirror) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.ChangeMirror != nil {
+		l = m.ChangeMirror.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
 func (m *Command_Undo) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -6865,6 +6910,10 @@ func (m *Cluster) SizeVT() (n int) {
 	}
 	l = len(m.AuditEvictionCursor)
 	if l > 0 {
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Mirror != nil {
+		l = m.Mirror.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	if m.LastSender != 0 {
@@ -12367,6 +12416,47 @@ func (m *Command) UnmarshalVT(dAtA []byte) error {
 				m.Body = &Command_BindKey{BindKey: v}
 			}
 			iNdEx = postIndex
+		case 1360:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ChangeMirror", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if oneof, ok := m.Body.(*Command_ChangeMirror); ok {
+				if err := oneof.ChangeMirror.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &ChangeMirror{}
+				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Command_ChangeMirror{ChangeMirror: v}
+			}
+			iNdEx = postIndex
 		case 1400:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Undo", wireType)
@@ -15854,6 +15944,42 @@ func (m *Cluster) UnmarshalVT(dAtA []byte) error {
 			m.AuditEvictionCursor = append(m.AuditEvictionCursor[:0], dAtA[iNdEx:postIndex]...)
 			if m.AuditEvictionCursor == nil {
 				m.AuditEvictionCursor = []byte{}
+			}
+			iNdEx = postIndex
+		case 1360:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Mirror", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if m.Mirror == nil {
+				m.Mirror = &Mirror{}
+			}
+			if err := m.Mirror.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
 			}
 			iNdEx = postIndex
 		case 1400:

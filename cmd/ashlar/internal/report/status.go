@@ -72,6 +72,8 @@ type Status struct {
 	CopiesWarning string `json:"copies_warning,omitempty"`
 	// Encryption is absent if all servers are unencrypted.
 	Encryption *Encryption `json:"encryption,omitempty"`
+	// Mirror is absent unless the cluster has two machines.
+	Mirror *Mirror `json:"mirror,omitempty"`
 	Survivals
 	Savings Savings `json:"savings"`
 	// FreeSpace is absent unless the leader responds.
@@ -258,7 +260,7 @@ func StatusOf(s *pb.ClusterStatus) Status {
 		out.LastBackupVersion, out.LastBackupUnixMs = versionText(v), s.GetLastBackupUnixMs()
 	}
 	out.Scrub, out.Coding, out.Encryption = SumScrubs(s.GetNodes()), codingOf(s), encryptionOf(s)
-	out.Upgrade = UpgradeOf(s)
+	out.Upgrade, out.Mirror = UpgradeOf(s), mirrorOf(s)
 	out.NewBucketsCode = NewBucketsCode(s.GetNewBuckets())
 	out.CodeWarning, out.CopiesWarning = DescribeUnfitCode(s.GetNewBuckets(), s), describeFewNodes(s, int(s.GetRedundancy()))
 	for _, m := range s.GetMembers() {

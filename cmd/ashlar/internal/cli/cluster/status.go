@@ -225,7 +225,11 @@ func statusLine(s report.Status) string {
 func printStatus(ctx context.Context, a *app.App, s report.Status, folders nodeFolders) error {
 	printFindings(a, s)
 	n := s.Counters
-	rows := append(survivalRows(s.Survivals), [][]string{
+	var rows [][]string
+	if s.Mirror != nil {
+		rows = append(rows, []string{"mirror", s.Mirror.Text})
+	}
+	rows = slices.Concat(rows, survivalRows(s.Survivals), [][]string{
 		{"cluster", s.Cluster},
 		{"version", s.Version + ", index " + cmdutil.NumberText(s.AppliedIndex) + ", term " + cmdutil.NumberText(s.Term)},
 		{"copies", clusterCopiesText(s)},
@@ -240,7 +244,7 @@ func printStatus(ctx context.Context, a *app.App, s report.Status, folders nodeF
 		},
 		{"saved", s.Savings.Text()},
 		{"fits", fitsText(s)},
-	}...)
+	})
 	if line := s.FreeSpace.RepairText(); line != "" {
 		rows = append(rows, []string{"repair", line})
 	}
@@ -403,6 +407,9 @@ func clusterCopiesText(s report.Status) string {
 	text := cmdutil.NumberText(uint64(s.Redundancy)) + " of each block, writes wait for " + cmdutil.NumberText(uint64(s.Quorum))
 	if s.QuorumZones > 1 {
 		text += " in different zones"
+	}
+	if s.Mirror != nil {
+		text += " and for the mirror"
 	}
 	switch {
 	case s.AutoRedundancy && s.AutoQuorum:

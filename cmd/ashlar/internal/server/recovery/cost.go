@@ -103,7 +103,7 @@ func (s Site) describeRisks(risks verdict.Risks, q verdict.Request, c cost) (tex
 		text += "\n\nThis relies on the disks of " + strings.Join(others, ", ") + "."
 	}
 	if risks.Has(verdict.MayLoseChanges) {
-		text += "\n\nWithout the quorum of the metadata, the last changes may be lost too."
+		text += "\n\n" + s.describeLostChanges(c)
 	}
 	if risks.Has(verdict.MayBeOlderCopy) {
 		text += "\n\nThe metadata that is left may be an older copy, which lacks acknowledged changes. If you have the current disk, mount it."
@@ -112,6 +112,20 @@ func (s Site) describeRisks(risks verdict.Risks, q verdict.Request, c cost) (tex
 		text += "\n\nThe blockservers know a newer backup of the metadata, but those that respond cannot read all of it. What only that backup has is lost."
 	}
 	return text
+}
+
+// describeLostChanges says what the survivor knows. The second machine of a mirror cannot know whether the first has gone
+// on alone, because it would have missed the entry that says so.
+func (s Site) describeLostChanges(c cost) string {
+	m := c.status.GetMirror()
+	isSecond := slices.ContainsFunc(c.status.GetMembers(), func(member *pb.MetaMember) bool {
+		return member.GetId() == m.GetMember() && giveup.MachineOf(member) == s.Disks.Record().Name
+	})
+	if !isSecond || m.GetState() != pb.MirrorState_MIRROR_STATE_IN_SYNC {
+		return "Without the quorum of the metadata, the last changes may be lost too."
+	}
+	return "This machine was in sync when it last heard from the other one. So it has every acknowledged write, unless it was stopped or " +
+		"cut off, and the other one went on alone. It cannot know that; the last changes would then be lost too."
 }
 
 // listOtherMachines returns the cluster's machines, except this one and those in gone.

@@ -1,0 +1,190 @@
+//go:build scenarios
+
+package server
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/ashlar/ashlar/client/s3/s3test"
+	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/machines"
+	"github.com/ashlar/ashlar/integration/wait"
+)
+
+// readMirror returns the state of the mirror in the leader's status, which is "" without a mirror.
+func readMirror(m *Machine) (state string, err error) {
+	var s struct {
+		Cluster string
+		Mirror  struct{ State string }
+	}
+	text, err := m.Try("status", "-o", "json")
+	if json.Unmarshal([]byte(text), &s) != nil || s.Cluster == "" {
+		return "", fmt.Errorf("no status: %w", err)
+	}
+	return s.Mirror.State, nil
+}
+
+func awaitMirror(m *Machine, want string) {
+	m.t.Helper()
+	if !wait.For(func() bool {
+		state, err := readMirror(m)
+		return err == nil && state == want
+	}) {
+		text, _ := m.Try("status")
+		m.t.Fatalf("the mirror is not %q:\n%s", want, text)
+	}
+}
+
+// mirrorRound is a mirror under load.
+type mirrorRound struct {
+	t             *testing.T
+	network       *machines.Network
+	hosts         [2]*machines.Machine
+	first, second *Machine
+	line          []string
+	// writer uses the gateway of the first machine, and reader that of the second.
+	writer, reader *s3test.Client
+	load           *Load
+}
+
+func newMirrorRound(t *testing.T, disks ...string) *mirrorRound {
+	network, err := machines.New()
+	must(t, err)
+	t.Cleanup(func() { _ = network.Close() })
+	r := &mirrorRound{t: t, network: network}
+	for i, name := range []string{"one", "two"} {
+		r.hosts[i], err = network.Add(name)
+		must(t, err)
+	}
+	r.first, r.second = NewMachine(t, ashlar, r.hosts[0]), NewMachine(t, ashlar, r.hosts[1])
+	r.line = append(disks, "--listen", r.first.Address, "--zone", "one")
+	started := r.first.Start(r.line...)
+	r.writer = r.first.S3(started, started.Key())
+	r.load = NewLoad(t, r.writer)
+	r.load.Write(r.writer, 4)
+	joined := r.second.Start(append(r.first.JoinWords(), "a", "--listen", r.second.Address, "--zone", "two")...)
+	r.reader = r.second.S3(joined, started.Key())
+	return r
+}
+
+// silenceSecond pauses the second machine, or cuts it off.
+func (r *mirrorRound) silenceSecond(byCut bool) (end func()) {
+	if byCut {
+		must(r.t, r.network.CutBoth(r.hosts[0], r.hosts[1]))
+		return func() { must(r.t, r.network.Heal()) }
+	}
+	r.second.signal(syscall.SIGSTOP)
+	return func() { r.second.signal(syscall.SIGCONT) }
+}
+
+// keepDeleting writes and deletes objects until a request fails. wait returns the paths whose deletes were acknowledged.
+func (r *mirrorRound) keepDeleting() (wait func() []string) {
+	var deleted []string
+	var running sync.WaitGroup
+	running.Go(func() {
+		for n := 0; ; n++ {
+			path := fmt.Sprintf("/%s/deleted-%d", loadBucket, n)
+			if _, err := send(r.t.Context(), r.writer, s3test.Request{Method: http.MethodPut, Path: path, Body: []byte(path)}); err != nil {
+				return
+			}
+			time.Sleep(loadPause)
+			a, err := r.writer.Do(r.t.Context(), s3test.Request{Method: http.MethodDelete, Path: path})
+			if err != nil || a.Status != http.StatusNoContent {
+				return
+			}
+			deleted = append(deleted, path)
+		}
+	})
+	return func() []string {
+		running.Wait()
+		return deleted
+	}
+}
+
+// In every round, status shows a mirror in sync before the first machine dies, and the second is silent for the last
+// moments. They are too short for the first to go on alone, so every acknowledged write must survive.
+func TestTheSecondMachineHasEveryAcknowledgedWrite(t *testing.T) {
+	needMachines(t)
+	const rounds, writers, lastMoments = 20, 4, 300 * time.Millisecond
+	seeds := chance.New(t)
+	for round := range rounds {
+		random := rand.New(rand.NewPCG(seeds.Uint64(), 0))
+		t.Run(fmt.Sprint(round), func(t *testing.T) {
+			t.Parallel()
+			r := newMirrorRound(t, []string{"a", "b", "c"}[:1+round%3]...)
+			awaitMirror(r.first, "in-sync")
+			if round%5 == 4 {
+				r.first.Kill()
+				r.first.Start(r.line...)
+			}
+			var stops []func()
+			for range writers {
+				stops = append(stops, r.load.Start(r.writer))
+			}
+			awaitDeleted := r.keepDeleting()
+			r.load.AwaitMore(writers)
+
+			end := r.silenceSecond(random.IntN(2) == 0)
+			if round%2 == 0 {
+				time.Sleep(time.Duration(random.Int64N(int64(time.Second))))
+			} else {
+				r.load.AwaitMore(4 * writers)
+				awaitMirror(r.first, "alone")
+			}
+			end()
+			r.load.AwaitMore(writers)
+			awaitMirror(r.first, "in-sync")
+
+			end = r.silenceSecond(random.IntN(4) > 0)
+			time.Sleep(lastMoments)
+			r.first.Kill()
+			for _, stop := range stops {
+				stop()
+			}
+			deleted := awaitDeleted()
+			end()
+
+			remove := []string{"node", "remove", "--machine", "one"}
+			awaitRefusal(r.second, "This machine was in sync", remove...)
+			r.second.AwaitSuccess(append(remove, "--accept-loss")...)
+			wait.Until(t, "the second machine serves", func() bool { return r.load.put(t.Context(), r.reader) == nil })
+			r.load.Verify(r.reader)
+			for _, path := range deleted {
+				if a, err := r.reader.Do(t.Context(), s3test.Request{Method: http.MethodHead, Path: path}); err != nil || a.Status != http.StatusNotFound {
+					t.Fatalf("%s was deleted, and gives %+v, %v", path, a, err)
+				}
+			}
+			t.Logf("%d objects and %d deletes have survived", len(r.load.written()), len(deleted))
+		})
+	}
+}
+
+// The metadata of the second machine keeps up, and only its blocks do not.
+func TestAMirrorWithoutItsBlockserverSaysSo(t *testing.T) {
+	needMachines(t)
+	t.Parallel()
+	r := newMirrorRound(t, "a")
+	awaitMirror(r.first, "in-sync")
+	must(t, r.network.Drop(r.hosts[1], "tcp dport 7420"))
+	r.load.Write(r.writer, 4)
+	if text, _ := r.first.Try("status"); strings.Contains(text, "in sync") || !strings.Contains(text, "on one machine only") {
+		t.Errorf("the status after writes without the second machine:\n%s", text)
+	}
+	awaitFinding(r.first, "mirror-behind")
+	must(t, r.network.Heal())
+	awaitMirror(r.first, "in-sync")
+
+	r.first.AwaitSuccess("node", "drain", "--machine", "two", "--wait")
+	awaitMirror(r.first, "")
+	r.second.Kill()
+	r.load.Write(r.writer, 4)
+	r.load.Verify(r.writer)
+}
