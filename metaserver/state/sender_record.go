@@ -86,8 +86,8 @@ func (s *asked) origin() origin {
 		return origin{keyless: senderAnonymous}
 	case row.ForLocalKey != "":
 		return origin{keyless: senderLocalKey + row.ForLocalKey}
-	case row.Actor != nil:
-		return origin{key: key, parent: row.Actor.Parent, identities: listUsersAndRoles(row.Actor)}
+	case row.Actor != nil: // The command's own key may be the temporary one of a session.
+		return origin{key: row.Actor.Key, parent: row.Actor.Parent, identities: listUsersAndRoles(row.Actor)}
 	case key != "":
 		return origin{key: key}
 	case row.ByCertificate != "":

@@ -2,12 +2,14 @@ package state_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/metaserver/table"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -124,7 +126,6 @@ func TestSessionsAndRefusalsAddNoSenders(t *testing.T) {
 			policy := identityID(identities.Policy, fmt.Sprint(i))
 			c.Actor = &pb.Actor{Parent: "role/ci", Ids: []string{ci, policy}, Session: fmt.Sprint(i), Subject: fmt.Sprint(i), Issued: versionPB(u.Version())}
 			c.ByKey, c.From = keyID(fmt.Sprint("session", i)), []byte{10, 0, 0, byte(i)}
-			c.Actor.Key = keyID("laptop")
 		})
 		u.try(fmt.Sprint("refused", i), deleteCommand("docs", "missing"))
 	}
@@ -148,13 +149,38 @@ func TestTagsOfManySenders(t *testing.T) {
 	u.undo(at, "a STAYS ATTRIBUTES", "laptop")
 }
 
+func TestSendersOutliveARecovery(t *testing.T) {
+	forEachHistory(t, func(t *testing.T, u *undoTest) {
+		u.put("desk", "a", "old")
+		at := u.now()
+		u.put("laptop", "a", "bad")
+		u.nowMs += 600_000
+		u.put("laptop", "a", "bad")
+		restored := table.NewMemory()
+		var rows []state.Mutation
+		err := u.table.Scan([]byte{0}, nil, func(key, value []byte) bool {
+			rows = append(rows, state.Mutation{Key: slices.Clone(key), Value: slices.Clone(value)})
+			return true
+		})
+		if err != nil || restored.Write(rows) != nil {
+			t.Fatal(err)
+		}
+		u.machine = newMachineOn(t, restored)
+		u.send("", &record.Command{Body: &record.Command_StartGeneration{StartGeneration: &record.StartGeneration{Generation: 2}}})
+		u.put("laptop", "a", "worse")
+		u.put("newcomer", "b", "new")
+		u.undo(at, "a RESTORE", "laptop")
+		u.want("docs", "a=old b=new")
+	})
+}
+
 func TestCheckFindsDamagedSenders(t *testing.T) {
 	for _, kind := range "nsiw" {
 		u := newUndoTest(t, withVersions)
 		u.put("laptop", "a", "1")
 		var damage []state.Mutation
 		err := u.table.Scan([]byte{'&', byte(kind)}, []byte{'&', byte(kind) + 1}, func(key, _ []byte) bool {
-			damage = append(damage, state.Mutation{Key: append([]byte(nil), key...), Delete: true})
+			damage = append(damage, state.Mutation{Key: slices.Clone(key), Delete: true})
 			return true
 		})
 		if err != nil || u.table.Write(damage) != nil {

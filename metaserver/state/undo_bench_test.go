@@ -3,6 +3,7 @@ package state_test
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -30,11 +31,12 @@ func newUndoBenchmark(b *testing.B, h bucketHistory, level uint32) *undoTest {
 func (u *undoTest) putMany(key string, count int, name func(i int) string) {
 	const batch = 50
 	u.nowMs += 1000
+	id := keyID(key)
 	for first := 0; first < count; first += batch {
 		var commands []*record.Command
 		for i := first; i < min(first+batch, count); i++ {
 			c := textCommit("docs", name(i), fmt.Sprint(key, i))
-			c.ByKey, c.NowUnixMs = keyID(key), u.nowMs
+			c.ByKey, c.NowUnixMs, c.LedTerm = id, u.nowMs, 1
 			commands = append(commands, c)
 		}
 		if r := u.apply(commands...)[len(commands)-1]; r.Kind != 0 {
@@ -45,20 +47,40 @@ func (u *undoTest) putMany(key string, count int, name func(i int) string) {
 
 func benchmarkName(i int) string { return fmt.Sprintf("some/where/object-%010d", i) }
 
-// BenchmarkPutWithSender applies small puts of one key, without and with the recording of senders.
+// BenchmarkPutWithSender applies the same small puts without and with the recording of senders, in turns. It reports the
+// median time of a put, which other work on the machine hardly changes. Level 9 also pays for the removal of newer
+// fields from each entry.
 func BenchmarkPutWithSender(b *testing.B) {
-	for _, level := range []uint32{9, 10} {
-		b.Run(fmt.Sprint("level=", level), func(b *testing.B) {
-			u := newUndoBenchmark(b, bucketHistory{}, level)
-			b.ReportAllocs()
-			b.ResetTimer()
-			u.putMany("laptop", b.N, benchmarkName)
-			v, err := state.FindVersion(u.table, "docs", benchmarkName(0), "")
-			if err != nil {
-				b.Fatal(err)
+	const batch = 16
+	levels := []uint32{9, 10}
+	machines := []*undoTest{newUndoBenchmark(b, bucketHistory{}, levels[0]), newUndoBenchmark(b, bucketHistory{}, levels[1])}
+	times := make([][]time.Duration, len(levels))
+	for n := range b.N {
+		var commands []*record.Command
+		for i := range batch {
+			c := sizedCommit("docs", benchmarkName(n*batch+i), 128)
+			c.ByKey, c.LedTerm = keyID("laptop"), 1
+			commands = append(commands, c)
+		}
+		entry := encodeEntry(b, commands...)
+		for turn := range machines {
+			i := (n + turn) % len(machines)
+			m, before := machines[i], b.Elapsed()
+			m.index++
+			if results, err := m.Apply(m.index, 1, entry); err != nil || results[0].Kind != 0 {
+				b.Fatal(err, results)
 			}
-			b.ReportMetric(float64(v.SizeVT()), "B/row")
-		})
+			times[i] = append(times[i], b.Elapsed()-before)
+		}
+	}
+	for i, level := range levels {
+		v, err := state.FindVersion(machines[i].table, "docs", benchmarkName(0), "")
+		if err != nil {
+			b.Fatal(err)
+		}
+		slices.Sort(times[i])
+		b.ReportMetric(float64(times[i][b.N/2])/batch, fmt.Sprint("ns/put-level", level))
+		b.ReportMetric(float64(v.SizeVT()), fmt.Sprint("B/row-level", level))
 	}
 }
 
