@@ -30,3 +30,11 @@ func TestMutantsOfSeconds(t *testing.T) {
 	open := func(table state.Table) (*state.Machine, error) { return state.OpenWithout(table, state.LossLeavesGap) }
 	seeded.CatchMutant(t, past.RunSeconds, open, mutantSeeds)
 }
+
+func TestMutantsOfUndo(t *testing.T) {
+	for rule := state.UndoNeedsLink; rule <= state.UndoNoticesChange; rule++ {
+		t.Run(rule.String(), func(t *testing.T) {
+			seeded.CatchMutant(t, past.RunUndo, func(table state.Table) (*state.Machine, error) { return state.OpenWithout(table, rule) }, mutantSeeds)
+		})
+	}
+}

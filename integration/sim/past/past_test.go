@@ -49,3 +49,14 @@ func TestEverySecondEqualsTheModelOrIsRefused(t *testing.T) {
 		t.Errorf("%d seconds were refused although their objects are left, and only %d were read", refused, read)
 	}
 }
+
+func TestEveryUndoEqualsTheOracle(t *testing.T) {
+	events := []string{
+		"step compared", "name taken back", "name changed again", "quota exceeded", "snapshot restored", "version expired",
+		"RESTORE", "DELETE", "UNCHANGED", "CHANGED_BY_OTHER", "TAGGED_BY_OTHER", "VERSION_GONE", "ATTRIBUTES",
+		"append-upload", "delete-versions", "undelete", "delete-prefix-step", "copy-prefix", "empty-trash",
+	}
+	for _, event := range seeded.RunSeeds(t, past.RunUndo, *first, cmp.Or(*seeds, tier.Pick[uint64](6, 60, 2000)), events) {
+		t.Errorf("never happened: %s", event)
+	}
+}

@@ -22,6 +22,7 @@
 //   - state: the invariants of package state hold.
 //
 // [RunSeconds] reads a bucket by time from its object versions, also imported ones, while versions expire and clocks are wrong.
+// [RunUndo] takes back the changes of some senders, and compares that with an oracle.
 //
 // Package sim simulates the nodes' disks and the network. Here the only node's write acknowledgements are always true.
 package past
@@ -66,6 +67,9 @@ type world struct {
 	numbers int
 	// delayed has commands of leaders, which may arrive again.
 	delayed []*record.Command
+	// forKey is the sender of the next commands. observe, if set, is called after each one that has changed something.
+	forKey  string
+	observe func(*record.Command)
 
 	model
 	backup *backup
@@ -143,7 +147,7 @@ func (w *world) apply(c *record.Command) *record.Result {
 	if w.Failure != "" {
 		return &record.Result{Kind: uint32(protocol.Internal)}
 	}
-	c = &record.Command{Body: c.Body, NowUnixMs: w.now + w.skew, LedTerm: w.term, LedMs: uint64(w.now - w.ledFrom)}
+	c = &record.Command{Body: c.Body, NowUnixMs: w.now + w.skew, LedTerm: w.term, LedMs: uint64(w.now - w.ledFrom), ForKey: w.forKey}
 	before := w.m.Version()
 	r := w.Apply(w.m, w.term, w.now-epoch, c)
 	if r == nil {
@@ -153,6 +157,9 @@ func (w *world) apply(c *record.Command) *record.Result {
 		w.Counts[state.CommandName(c)]++
 		w.save()
 		w.followJobs(c)
+		if w.observe != nil {
+			w.observe(c)
+		}
 	}
 	if q := c.GetRunSchedule(); q != nil {
 		w.checkSchedule(q.Bucket)
