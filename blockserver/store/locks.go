@@ -2,10 +2,11 @@ package store
 
 import (
 	"context"
-	"runtime"
 	"sync"
+	"sync/atomic"
 
 	"github.com/ashlar/ashlar/blockserver/store/blockfile"
+	"github.com/ashlar/ashlar/internal/pacing/memlimit"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -14,6 +15,8 @@ const (
 	// maxSound bounds each of the two maps in the cache of verified blocks (type sound). Evicting a hash only causes
 	// its block to be verified again.
 	maxSound = 1 << 19
+	// soundMemory is the memory of an entry in both maps.
+	soundMemory = 128
 	// codecsPerCPU bounds the blocks that are checked at once. Each codec keeps a buffer of
 	// up to protocol.MaxBlockSize.
 	codecsPerCPU = 2
@@ -74,6 +77,9 @@ type sound struct {
 	now, old map[protocol.Hash]*disk
 }
 
+// openStores counts the stores among which the memory for sound blocks is divided.
+var openStores atomic.Int64
+
 func newSound() *sound { return &sound{now: map[protocol.Hash]*disk{}} }
 
 func (s *sound) has(h protocol.Hash, d *disk) bool {
@@ -88,7 +94,8 @@ func (s *sound) has(h protocol.Hash, d *disk) bool {
 func (s *sound) add(h protocol.Hash, d *disk) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.now) >= maxSound {
+	fitting := memlimit.Current().VerifiedBlocks() / soundMemory / max(openStores.Load(), 1)
+	if int64(len(s.now)) >= min(maxSound, fitting) {
 		s.now, s.old = map[protocol.Hash]*disk{}, s.now
 	}
 	s.now[h] = d
@@ -106,8 +113,11 @@ type codecs struct {
 	free chan *blockfile.Codec
 }
 
+// processCodecs returns the codecs of all stores in the process. Nobody waits for a disk while holding one.
+var processCodecs = sync.OnceValues(newCodecs)
+
 func newCodecs() (*codecs, error) {
-	n := codecsPerCPU * runtime.GOMAXPROCS(0)
+	n := memlimit.Current().Codecs(codecsPerCPU)
 	c := &codecs{free: make(chan *blockfile.Codec, n)}
 	for range n {
 		codec, err := blockfile.NewCodec()
@@ -129,13 +139,3 @@ func (c *codecs) get(ctx context.Context) (*blockfile.Codec, error) {
 }
 
 func (c *codecs) put(codec *blockfile.Codec) { c.free <- codec }
-
-// close waits until no operation uses a codec, and closes all of them. A Block that is read
-// after the store was closed returns an error.
-func (c *codecs) close() {
-	for range cap(c.free) {
-		codec := <-c.free
-		codec.Close()
-		c.free <- codec
-	}
-}

@@ -32,6 +32,7 @@ func Open(cfg Config) (*Store, error) {
 		}
 		return nil, err
 	}
+	openStores.Add(1)
 	s.readFirstLock()
 	s.readHasStripes()
 	for _, d := range s.disks {
@@ -41,7 +42,7 @@ func Open(cfg Config) (*Store, error) {
 }
 
 func (s *Store) openDisks(cfg *Config) (err error) {
-	if s.codecs, err = newCodecs(); err != nil {
+	if s.codecs, err = processCodecs(); err != nil {
 		return err
 	}
 	for _, dir := range cfg.Dirs {

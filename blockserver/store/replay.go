@@ -7,11 +7,14 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/store/blockfile"
+	"github.com/ashlar/ashlar/internal/pacing/memlimit"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -19,6 +22,9 @@ import (
 // fit into a journal. So an old batch that was unreadable during the replay, but becomes readable later, never has the
 // number of a new batch.
 const skipped = 1 << 32
+
+// replays bounds the disks of the process that have their journal in memory.
+var replays = sync.OnceValue(func() *semaphore.Weighted { return semaphore.NewWeighted(memlimit.Current().Replays()) })
 
 // replay repeats the changes in the journal, from batch first on, after a crash. It writes
 // every file again, even one that can be read: after a failed write, its bytes may be only in
@@ -28,6 +34,8 @@ const skipped = 1 << 32
 // by itself. It returns the number of the next batch. counted is false if the disk's files must be
 // counted, because a batch is missing or may be.
 func (d *disk) replay(first uint64) (next uint64, counted bool, err error) {
+	_ = replays().Acquire(context.Background(), 1)
+	defer replays().Release(1)
 	batches, whole, err := d.readJournal(first)
 	if err != nil || len(batches) == 0 {
 		return first + skipped, whole, err

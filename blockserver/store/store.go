@@ -298,7 +298,7 @@ func (s *Store) Close() error {
 	for _, d := range s.disks {
 		errs = append(errs, d.close())
 	}
-	s.codecs.close()
+	openStores.Add(-1)
 	return errors.Join(errs...)
 }
 

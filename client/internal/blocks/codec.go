@@ -1,11 +1,10 @@
 package blocks
 
 import (
-	"runtime"
-
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/ashlar/ashlar/internal/block/blockzstd"
+	"github.com/ashlar/ashlar/internal/pacing/memlimit"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -20,7 +19,7 @@ type Codec struct {
 // protocol.MaxBlockSize. It neither writes nor reads the optional checksum of a frame, because
 // everybody checks a block against its hash, which is stronger.
 func NewCodec() (*Codec, error) {
-	n := runtime.GOMAXPROCS(0)
+	n := memlimit.Current().Codecs(1)
 	enc, err := blockzstd.NewEncoder()
 	if err != nil {
 		return nil, err

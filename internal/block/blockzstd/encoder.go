@@ -8,10 +8,11 @@ package blockzstd
 import (
 	"encoding/binary"
 	"iter"
-	"runtime"
 	"slices"
 
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/ashlar/ashlar/internal/pacing/memlimit"
 )
 
 // Level is a compression level.
@@ -40,12 +41,14 @@ type Encoder struct{ fast, better *zstd.Encoder }
 
 // NewEncoder returns an Encoder. Its frames have no checksum, because readers verify the block's hash.
 func NewEncoder() (*Encoder, error) {
-	shared, noChecksum := zstd.WithEncoderConcurrency(runtime.GOMAXPROCS(0)), zstd.WithEncoderCRC(false)
-	fast, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), shared, noChecksum)
+	shared, noChecksum := zstd.WithEncoderConcurrency(memlimit.Current().Codecs(1)), zstd.WithEncoderCRC(false)
+	// A frame has one segment, so a wider window would give the same bytes, and take 8 MiB for each CPU.
+	window := zstd.WithWindowSize(SegmentSize)
+	fast, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), window, shared, noChecksum)
 	if err != nil {
 		return nil, err
 	}
-	better, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedBetterCompression), zstd.WithWindowSize(SegmentSize), shared, noChecksum)
+	better, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedBetterCompression), window, shared, noChecksum)
 	return &Encoder{fast, better}, err
 }
 
@@ -79,7 +82,11 @@ func (e *Encoder) Encodings(plain []byte) iter.Seq[[]byte] {
 				return
 			}
 		}
-		yield(e.fast.EncodeAll(plain, nil)) // Releases before 0.5 compress a block as one frame.
+		// Releases before 0.5 compress a block as one frame.
+		whole, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false))
+		if err == nil {
+			yield(whole.EncodeAll(plain, nil))
+		}
 	}
 }
 

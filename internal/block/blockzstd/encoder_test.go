@@ -27,7 +27,8 @@ func TestEncodings(t *testing.T) {
 	noise := make([]byte, 4*SegmentSize)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
 	text := []byte(hex.Dump(noise[:SegmentSize]))
-	for _, size := range []int{1, SegmentSize, SegmentSize + 1, SegmentSize + 255, 2*SegmentSize + 1000, 4 * SegmentSize} {
+	copy(text[SegmentSize-2000:], text[:2000]) // a match at the longest distance within a segment
+	for _, size := range []int{1, 1000, 70_000, SegmentSize, SegmentSize + 1, SegmentSize + 255, 2*SegmentSize + 1000, 4 * SegmentSize} {
 		for _, plain := range [][]byte{noise[:size], text[:size]} {
 			all := slices.Collect(e.Encodings(plain))
 			for i, frames := range all {
@@ -38,6 +39,13 @@ func TestEncodings(t *testing.T) {
 			if !bytes.Equal(all[len(all)-1], released.EncodeAll(plain, nil)) {
 				t.Errorf("%d bytes: the encoding of release 0.4 is missing", size)
 			}
+		}
+		var segments []byte
+		for segment := range slices.Chunk(text[:size], SegmentSize) {
+			segments = released.EncodeAll(segment, segments)
+		}
+		if !bytes.Equal(e.Encode(nil, text[:size], Fast), segments) {
+			t.Errorf("%d bytes: the encoding differs from that of release 0.9, which has a wider window", size)
 		}
 		if size > SegmentSize && !bytes.Equal(e.Encode(nil, noise[:size], Fast), AppendRaw(nil, noise[:size])) {
 			t.Errorf("%d incompressible bytes are not one raw frame", size)

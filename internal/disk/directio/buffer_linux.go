@@ -7,12 +7,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const hugePage = 2 << 20
-
-// newBuffer maps memory for size bytes, which is unmapped when the Buffer is garbage.
+// newBuffer maps memory for size bytes in whole huge pages. It is unmapped when the Buffer is garbage.
 func newBuffer(size int) (*Buffer, error) {
-	size = (size + hugePage - 1) / hugePage * hugePage
-	mapped, err := unix.Mmap(-1, 0, size+hugePage, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
+	// The space for the alignment stays inaccessible, so it does not count against `ulimit -d`.
+	mapped, err := unix.Mmap(-1, 0, size+hugePage, unix.PROT_NONE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
 	if err != nil {
 		return nil, err
 	}
@@ -20,5 +18,5 @@ func newBuffer(size int) (*Buffer, error) {
 	skip := int(-uintptr(unsafe.Pointer(&mapped[0])) % hugePage)
 	b := &Buffer{Data: mapped[skip : skip : skip+size]}
 	runtime.AddCleanup(b, func(mapped []byte) { _ = unix.Munmap(mapped) }, mapped)
-	return b, nil
+	return b, unix.Mprotect(b.Data[:size], unix.PROT_READ|unix.PROT_WRITE)
 }

@@ -8,10 +8,7 @@
 // the file needs the same sync as after any other write.
 package directio
 
-import (
-	"errors"
-	"sync"
-)
+import "errors"
 
 const (
 	// PageSize is the least alignment of a direct write.
@@ -40,27 +37,3 @@ type File interface {
 	// and releases it when the disk is done with it, which is after the return if the disk hangs.
 	WriteDirect(b *Buffer, offset int64) error
 }
-
-// Buffer is the memory of one direct write.
-type Buffer struct {
-	// Data is valid until Release. It may lie outside the Go heap, so it does not keep the Buffer alive.
-	Data []byte
-}
-
-var buffers sync.Pool
-
-// Copy returns a Buffer with the bytes of p. The error is ErrRefused.
-func Copy(p []byte) (b *Buffer, err error) {
-	b, _ = buffers.Get().(*Buffer)
-	if b == nil || cap(b.Data) < len(p) {
-		b, err = newBuffer(len(p))
-		if err != nil {
-			return nil, errors.Join(ErrRefused, err)
-		}
-	}
-	b.Data = append(b.Data[:0], p...)
-	return b, nil
-}
-
-// Release gives b back for reuse.
-func (b *Buffer) Release() { buffers.Put(b) }
