@@ -29,6 +29,9 @@ func (q *request) decodeSetting(v any) (sent bool, err error) {
 	case body.Size > maxSettingXML:
 		return false, refuse("MalformedXML", fmt.Sprintf("the XML must not be larger than %d bytes", maxSettingXML))
 	}
+	if err := q.takeXMLMemory(maxSettingXML); err != nil {
+		return false, err
+	}
 	src, err := q.newContent(body, q.http.Header)
 	if err == nil {
 		err = decodeXML(src, v)

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/ashlar/ashlar/internal/s3/sigv4"
+	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
 )
 
 // Without these limits, the decoder could need 25 times as much memory as a body has bytes.
@@ -20,6 +21,17 @@ const (
 	// with every byte escaped.
 	maxXMLRun = 16 << 10
 )
+
+// takeXMLMemory charges the request for the decoded form of its body, if admission has charged less. limit bounds the body.
+func (q *request) takeXMLMemory(limit int) error {
+	const shortestElement, elementMemory = len("<a/>"), 256
+	size := connlimit.BodySize(q.http, limit)
+	needed := int64(size+min(size/shortestElement, maxXMLElements)*elementMemory) >> 10
+	if needed <= uploadCost {
+		return nil
+	}
+	return q.takeMemory(charge{q.gateway.admission.transfers, needed, q.charges[memoryCharge].sender})
+}
 
 // decodeXML decodes src into v. It refuses a body that is not the document of v, or has more than v can hold.
 func decodeXML(src io.Reader, v any) error {

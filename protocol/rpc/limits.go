@@ -15,6 +15,8 @@ const (
 	DefaultMaxConnsPerAddress = 2048
 	// MaxHeader bounds the request line and headers together, in bytes.
 	MaxHeader = 16 << 10
+	// MaxHeaderLines bounds the headers of a request.
+	MaxHeaderLines = 100
 	// writeBuffer is the size of a connection's buffer for writing. An object of a few KiB fits in with the
 	// headers, so that it is sent by one system call and wakes the other side once.
 	writeBuffer = 16 << 10

@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/internal/network/clientaddress"
 	"github.com/ashlar/ashlar/internal/security/securerandom"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
 )
 
 // requestIDs makes request ids from 64 random bits of this process and a counter, so that
@@ -60,6 +61,7 @@ type requestContext struct {
 	watch         *trace.Stopwatch
 	clientAddress string
 	proof         *readproof.Call
+	budgeted      *connlimit.Conn
 }
 
 type (
@@ -67,6 +69,7 @@ type (
 	jsonKey      struct{}
 	connKey      struct{}
 	keyKey       struct{}
+	budgetedKey  struct{}
 )
 
 // Value returns the request's own values, else those of the server's context.
@@ -78,6 +81,8 @@ func (c *requestContext) Value(key any) any {
 		return c.json
 	case connKey:
 		return c.conn
+	case budgetedKey:
+		return c.budgeted
 	case keyKey:
 		return c.key
 	case clientaddress.ReceivedKey:
@@ -102,7 +107,7 @@ func (x *exchange) context() context.Context {
 			x.end = end
 		}
 		client := string(x.http.Request.Header.Peek(clientaddress.Header))
-		x.ctx, x.timed = &requestContext{timed, x.id, x.json, x.http.Conn(), x.key, &x.watch, client, x.proof}, arrived
+		x.ctx, x.timed = &requestContext{timed, x.id, x.json, x.http.Conn(), x.key, &x.watch, client, x.proof, x.budgeted()}, arrived
 	}
 	return x.ctx
 }

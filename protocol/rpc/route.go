@@ -9,6 +9,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/logging/trace"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
@@ -110,13 +111,14 @@ func Handle[Q any, PQ interface {
 				return err
 			}
 		}
-		if err := decode(f, body, req); err != nil {
+		if err := decodeWithin(x.budgeted(), f, body, req); err != nil {
 			return err
 		}
 		answer, err := fn(ctx, req)
 		if err != nil {
 			return err
 		}
+		x.hasReplied = true
 		return Reply(x.http, fasthttp.StatusOK, answer)
 	}
 	r.answer = func(ctx context.Context, body []byte) ([]byte, error) {
@@ -125,7 +127,8 @@ func Handle[Q any, PQ interface {
 			return nil, err
 		}
 		req := PQ(new(Q))
-		if err := decode(formProtobuf, body, req); err != nil {
+		budgeted, _ := ctx.Value(budgetedKey{}).(*connlimit.Conn)
+		if err := decodeWithin(budgeted, formProtobuf, body, req); err != nil {
 			return nil, err
 		}
 		answer, err := fn(ctx, req)

@@ -36,6 +36,8 @@ type exchange struct {
 	body *bodyStream
 	// refused: the response is an error (RFC 9457 problem). json: the body was JSON.
 	refused, json bool
+	// hasReplied means that the response is a message, in a buffer of fasthttp.
+	hasReplied bool
 	// ctx is created on first use, and again once the body has arrived; both contexts end with the request. timed is
 	// set if ctx was created after the body arrived.
 	ctx   context.Context
@@ -57,12 +59,19 @@ type exchange struct {
 type exchangeKey struct{}
 
 // serve is fasthttp's handler. It runs for every request that could be read.
-func (s *Server) serve(ctx *fasthttp.RequestCtx) { s.serveExchange(&exchange{server: s, http: ctx}) }
+func (s *Server) serve(ctx *fasthttp.RequestCtx) {
+	x := &exchange{server: s, http: ctx}
+	s.serveExchange(x)
+	x.dropLargeBuffers()
+}
 
 func (s *Server) serveExchange(x *exchange) {
 	s.requests.Add(1)
 	if conn, ok := x.http.Conn().(*serverConn); ok {
 		conn.limited.Begin()
+		if x.isInProcess {
+			conn.limited.SetCovered(true)
+		}
 	}
 	defer x.dropUnreadBody()
 	defer x.recoverPanic()
@@ -129,6 +138,8 @@ func (x *exchange) checkRequest() (*route, error) {
 	s.setCommonHeaders(x.http, id)
 	badBody := x.openBody()
 	switch {
+	case len(h.Peek(tooManyHeaders)) > 0:
+		return nil, protocol.Errorf(protocol.TooLarge, "a request must have at most %d headers", MaxHeaderLines)
 	case badID != nil:
 		return nil, badID
 	case badBody != nil:

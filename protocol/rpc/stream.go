@@ -88,6 +88,9 @@ func (x *exchange) wholeBody(r *route) (body []byte, reserved int64, err error) 
 	if reserved = int64(declared); declared < 0 {
 		reserved = int64(most)
 	}
+	if err := x.budgeted().Reserve(int(reserved)); err != nil {
+		return nil, 0, err
+	}
 	if reserved <= smallBody {
 		reserved = 0
 	} else if err := x.server.arriving.Take(x.sender, reserved); err != nil {

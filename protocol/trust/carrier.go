@@ -1,6 +1,7 @@
 package trust
 
 import (
+	"io"
 	"net"
 	"sync"
 )
@@ -10,6 +11,8 @@ const (
 	maxRecord = 16 << 10
 	// joinedSize is the size of the buffer that coalesces TLS records into one write.
 	joinedSize = 128 << 10
+	// MaxHandshake bounds what a client sends until its first request begins. Package tls would buffer ten times as much.
+	MaxHandshake = 32 << 10
 )
 
 var joinedBuffers = sync.Pool{New: func() any { return new([joinedSize]byte) }}
@@ -18,6 +21,8 @@ var joinedBuffers = sync.Pool{New: func() any { return new([joinedSize]byte) }}
 // the records of a long write, which saves most of the system calls.
 type carrier struct {
 	net.Conn
+	// handshake reads Conn until the client of an accepted connection has begun its first request. Otherwise it is nil.
+	handshake io.Reader
 
 	mu sync.Mutex
 	// joined has the records that were not written yet. It is nil unless a long write is under way.
@@ -26,6 +31,14 @@ type carrier struct {
 	// failure is the first error of a write. The other side may have a part of a record then,
 	// so nothing more is written.
 	failure error
+}
+
+// Read implements net.Conn.
+func (c *carrier) Read(p []byte) (int, error) {
+	if c.handshake != nil {
+		return c.handshake.Read(p)
+	}
+	return c.Conn.Read(p)
 }
 
 // join makes Write buffer records until flush.

@@ -139,6 +139,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 	n, err := from.Read(p)
 	if n > 0 && !c.begun { // only once, because net/http also reads while it writes
 		c.begun = true
+		c.carrier.handshake = nil
 	}
 	if plain := (tls.RecordHeaderError{}); errors.As(err, &plain) && plain.Conn != nil {
 		refusePlain(c.carrier.Conn)

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"slices"
@@ -177,7 +178,7 @@ func (s *Source) Accept(conn net.Conn, refused *Refusals) net.Conn {
 	if s.mixed {
 		conn = &peeked{Conn: conn}
 	}
-	under := &carrier{Conn: conn}
+	under := &carrier{Conn: conn, handshake: io.LimitReader(conn, MaxHandshake)}
 	c := tls.Server(under, &tls.Config{
 		MinVersion: tls.VersionTLS13, DynamicRecordSizingDisabled: true, SessionTicketsDisabled: true, ClientAuth: tls.RequestClientCert, Time: s.now,
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &s.identity().cert, nil },

@@ -21,6 +21,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
+	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
 	"github.com/ashlar/ashlar/protocol/rpc/jsonbody"
 	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/join"
@@ -281,6 +282,10 @@ func decodeBody(w http.ResponseWriter, r *http.Request, into any) error {
 		// Origin header.
 		return protocol.Errorf(protocol.Unsupported, "the Content-Type of a request must be application/json, not text/plain")
 	}
+	conn := connlimit.Of(r.Context())
+	if err := conn.Reserve(2 * connlimit.BodySize(r, MaxBody)); err != nil {
+		return err
+	}
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxBody))
 	var long *http.MaxBytesError
 	switch {
@@ -290,6 +295,9 @@ func decodeBody(w http.ResponseWriter, r *http.Request, into any) error {
 		return protocol.Errorf(protocol.ShortBody, "the body was truncated after %d bytes: %w", len(body), err)
 	case len(bytes.TrimSpace(body)) == 0:
 		return nil
+	}
+	if err := conn.Reserve(jsonbody.Memory(body)); err != nil {
+		return err
 	}
 	if err = jsonbody.Check(body); err == nil {
 		d := json.NewDecoder(bytes.NewReader(body))

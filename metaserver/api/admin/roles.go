@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
+	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
 	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
@@ -84,7 +85,7 @@ type (
 // WithConn is for http.Server.ConnContext. It adds the connection to the context of its requests,
 // so that New's handler finds the client's certificate.
 func WithConn(ctx context.Context, c net.Conn) context.Context {
-	return context.WithValue(ctx, connKey{}, c)
+	return context.WithValue(ctx, connKey{}, connlimit.Unwrap(c))
 }
 
 // checkCaller returns Unauthorized unless the certificate of ctx's caller is for the member m.

@@ -10,11 +10,14 @@
 //
 // Package rpc uses a [Limiter] for its servers, and [Limiter.Apply] adds one to a server of net/http.
 //
-// Invariant: a connection with a request in progress is never closed, unless it was only accepted provisionally (a
-// guest).
+// All Limiters of a process also share one budget of memory, for their connections and the parsed forms of their requests.
+// When it is used up, connections without an admitted request are closed, and further requests get Busy.
+//
+// Invariant: a connection whose request was admitted is not closed before that request ends.
 package connlimit
 
 import (
+	"container/list"
 	"net"
 	"net/netip"
 	"sync"
@@ -64,11 +67,17 @@ type Conn struct {
 	// stays exempts a provisionally accepted connection from eviction, because it belongs to a server or an operator.
 	// Limiter.mu guards it.
 	stays bool
+	// charge and place are guarded by process.mu. place is nil unless the connection is counted.
+	charge charge
+	place  *list.Element
 }
 
 // NewConn returns a new connection, which waits for its first request.
 func NewConn(conn net.Conn) *Conn {
-	c := &Conn{conn: conn, since: time.Now().UnixNano()}
+	c := &Conn{conn: Unwrap(conn), since: time.Now().UnixNano()}
+	if counting, ok := conn.(*headConn); ok {
+		counting.limited = c
+	}
 	if at, err := netip.ParseAddrPort(conn.RemoteAddr().String()); err == nil {
 		c.Address = at.Addr().Unmap()
 	}
@@ -80,7 +89,10 @@ func NewConn(conn net.Conn) *Conn {
 func (c *Conn) Begin() { c.waitsSince.Store(0) }
 
 // Wait records that the connection waits for its next request.
-func (c *Conn) Wait() { c.waitsSince.Store(time.Now().UnixNano()) }
+func (c *Conn) Wait() {
+	c.waitsSince.Store(time.Now().UnixNano())
+	_ = process.change(c, false, func(to *charge) { *to = charge{} })
+}
 
 // Waits reports whether no request is in progress.
 func (c *Conn) Waits() bool { return c.waitsSince.Load() != 0 }
@@ -109,6 +121,7 @@ func (l *Limiter) Add(c *Conn) bool {
 		return l.addGuest(c)
 	}
 	l.count(c)
+	process.add(c)
 	return true
 }
 
@@ -149,11 +162,13 @@ func (l *Limiter) addGuest(c *Conn) bool {
 		return false
 	}
 	l.guests[c] = true
+	process.add(c)
 	return true
 }
 
-// Keep protects a provisional connection from eviction, because it belongs to a server or an operator.
+// Keep admits a request of a server or an operator, and protects its connection from eviction if that is provisional.
 func (l *Limiter) Keep(c *Conn) {
+	_ = process.change(c, false, func(to *charge) { to.isAdmitted, to.isTrusted = true, true })
 	if c.guest.Load() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -162,8 +177,15 @@ func (l *Limiter) Keep(c *Conn) {
 }
 
 // Admit is called for each request. It returns Busy if the request came on a provisional connection that must be
-// closed.
+// closed, and the errors of Reserve.
 func (l *Limiter) Admit(c *Conn) error {
+	if err := l.admitGuest(c); err != nil {
+		return err
+	}
+	return process.change(c, true, func(to *charge) { to.isAdmitted = true })
+}
+
+func (l *Limiter) admitGuest(c *Conn) error {
 	if !c.guest.Load() {
 		return nil
 	}
@@ -234,6 +256,7 @@ func (l *Limiter) Remove(c *Conn) {
 
 // forget stops counting a connection. The caller holds mu.
 func (l *Limiter) forget(c *Conn) {
+	process.remove(c)
 	delete(l.guests, c)
 	if !l.open[c] {
 		return

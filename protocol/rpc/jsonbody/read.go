@@ -28,6 +28,13 @@ func Check(text []byte) error {
 	return err
 }
 
+// Memory returns an upper bound of the memory that Check and Decode need for text, in bytes.
+func Memory(text []byte) int {
+	const perByte, perObject, perValue = 6, 512, 64
+	count := func(c byte) int { return bytes.Count(text, []byte{c}) }
+	return perByte*len(text) + perObject*count('{') + perValue*(count(',')+count('['))
+}
+
 // parse reads one JSON value into maps, slices, strings and json.Numbers.
 func parse(text []byte) (any, error) {
 	if err := checkText(text); err != nil {

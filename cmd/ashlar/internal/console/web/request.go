@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
+	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
 )
 
 // Person identifies the Ashlar user and tenant of somebody who has signed in through OIDC.
@@ -72,6 +73,12 @@ func (r *Request) SignInContext() context.Context { return r.lasting }
 
 // ReadForm parses the body as a form. Only the handler of a transfer has to call it.
 func (r *Request) ReadForm() error {
+	// The text is copied while its buffer grows, and again to unescape it. Package url parses at most maxFields.
+	const copies, maxFields = 4, 10_000
+	size := connlimit.BodySize(r.Request, maxForm)
+	if err := connlimit.Of(r.Context()).Reserve(copies*size + min(size/2, maxFields)*connlimit.FieldMemory); err != nil {
+		return err
+	}
 	r.Body = http.MaxBytesReader(r.W, r.Body, maxForm)
 	err := r.ParseForm()
 	if _, isLarge := errors.AsType[*http.MaxBytesError](err); isLarge {

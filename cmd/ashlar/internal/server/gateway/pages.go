@@ -25,10 +25,7 @@ const (
 // these fields of cfg, and its logger. Plain HTTP that is not allowed is redirected to HTTPS.
 func ServePages(ctx context.Context, listeners []net.Listener, pages http.Handler, cfg Config) error {
 	server := newHTTPServer(pages, cfg.S3.Logger)
-	refuse := func(w http.ResponseWriter, _ *http.Request, err error) {
-		http.Error(w, protocol.AsError(err).Detail, protocol.KindOf(err).HTTPStatus())
-	}
-	connlimit.New(maxPageConns, maxPageConnsPerAddress).Apply(server, refuse)
+	connlimit.New(maxPageConns, maxPageConnsPerAddress).Apply(server, refuseInText)
 	if cfg.Certificate != nil {
 		checkScheme(server, cfg, redirectToHTTPS)
 	}
@@ -43,6 +40,10 @@ func ServePages(ctx context.Context, listeners []net.Listener, pages http.Handle
 		_ = server.Close()
 	}
 	return group.Wait()
+}
+
+func refuseInText(w http.ResponseWriter, _ *http.Request, err error) {
+	http.Error(w, protocol.AsError(err).Detail, protocol.KindOf(err).HTTPStatus())
 }
 
 func newHTTPServer(handler http.Handler, logger *slog.Logger) *http.Server {

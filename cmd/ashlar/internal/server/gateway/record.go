@@ -232,7 +232,8 @@ func (m *Metrics) Serve(listener net.Listener) {
 	process.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	mux.Handle("GET /metrics", promhttp.HandlerFor(prometheus.Gatherers{m.registry, process}, promhttp.HandlerOpts{MaxRequestsInFlight: 4}))
 	server := &http.Server{Handler: mux, ReadTimeout: 20 * time.Second, WriteTimeout: 20 * time.Second, MaxHeaderBytes: maxHeader}
-	_ = server.Serve(listener)
+	connlimit.New(maxPageConns, maxPageConnsPerAddress).Apply(server, refuseInText)
+	_ = server.Serve(connlimit.Listen(listener))
 }
 
 // AccessLog writes a line of JSON for each request. It is safe for concurrent use.

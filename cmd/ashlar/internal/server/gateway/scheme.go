@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"io"
@@ -11,19 +12,21 @@ import (
 
 	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
+	"github.com/ashlar/ashlar/protocol/trust"
 )
 
 // tlsHandshake is the first byte of every TLS connection (RFC 8446, 5.1). No HTTP request begins with it.
 const tlsHandshake = 22
 
-// withTLS returns a listener for both HTTPS and plain HTTP, if there is a certificate.
+// withTLS returns a listener for both HTTPS and plain HTTP, if there is a certificate. It counts the memory of headers.
 func withTLS(l net.Listener, cfg Config) net.Listener {
 	if cfg.Certificate == nil {
-		return l
+		return connlimit.Listen(l)
 	}
-	return &dualListener{
+	return connlimit.Listen(&dualListener{
 		Listener: l, log: cfg.S3.Logger, tls: &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: cfg.Certificate.Get, NextProtos: []string{"http/1.1"}},
-	}
+	})
 }
 
 type dualListener struct {
@@ -74,12 +77,15 @@ func (c *dualConn) Read(p []byte) (int, error) {
 	if c.decided = n > 0; n == 0 || p[0] != tlsHandshake {
 		return n, err
 	}
-	conn := tls.Server(&replayConn{Conn: c.Conn, unread: append([]byte(nil), p[:n]...)}, c.listener.tls)
+	replayed := bytes.NewReader(bytes.Clone(p[:n]))
+	under := &replayConn{Conn: c.Conn, from: io.MultiReader(replayed, io.LimitReader(c.Conn, trust.MaxHandshake))}
+	conn := tls.Server(under, c.listener.tls)
 	if err := conn.Handshake(); err != nil {
 		c.listener.log.Debug("a TLS handshake has failed", "remote", c.RemoteAddr(), "err", err)
 		_ = c.Conn.Close()
 		return 0, io.EOF // net/http would send any other error in plain text
 	}
+	under.from = io.MultiReader(replayed, c.Conn)
 	c.secured.Store(&securedConn{conn, conn.ConnectionState()})
 	return conn.Read(p)
 }
@@ -96,21 +102,14 @@ func (c *dualConn) CloseWrite() error { return closeWrite(c.current()) }
 // NetConn returns the connection underneath TLS. Closing that connection never blocks.
 func (c *dualConn) NetConn() net.Conn { return c.Conn }
 
-// replayConn returns bytes that were read already, and then those of its connection.
+// replayConn reads through from, which begins with the bytes that were read already.
 type replayConn struct {
 	net.Conn
-	unread []byte
+	from io.Reader
 }
 
 // Read implements net.Conn.
-func (c *replayConn) Read(p []byte) (int, error) {
-	if len(c.unread) == 0 {
-		return c.Conn.Read(p)
-	}
-	n := copy(p, c.unread)
-	c.unread = c.unread[n:]
-	return n, nil
-}
+func (c *replayConn) Read(p []byte) (int, error) { return c.from.Read(p) }
 
 // connKey is the key of the *dualConn in the context of a request.
 type connKey struct{}
@@ -119,7 +118,7 @@ type connKey struct{}
 func checkScheme(s *http.Server, cfg Config, refuse func(http.ResponseWriter, *http.Request, error)) {
 	next, withConn := s.Handler, s.ConnContext
 	s.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
-		return context.WithValue(withConn(ctx, c), connKey{}, c)
+		return context.WithValue(withConn(ctx, c), connKey{}, connlimit.Unwrap(c))
 	}
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := r.Context().Value(connKey{}).(*dualConn)
