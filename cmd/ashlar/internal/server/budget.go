@@ -6,10 +6,12 @@ import (
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/internal/pacing/memlimit"
 )
 
 const (
-	// storageShare means that the blockservers get an eighth of the process's memory, and so do the metaservers' caches.
+	// storageShare means that the blockservers get an eighth of the process's memory, and the metaservers' caches an
+	// eighth of what is left.
 	storageShare = 8
 	// usualBlockMemory is divided among the blockservers if the process has enough memory.
 	usualBlockMemory = 1 << 30
@@ -36,7 +38,8 @@ func DivideMemory(process gateway.Resources, cfg *machine.Config) gateway.Resour
 	}
 
 	metaservers := min(cmp.Or(int64(len(cfg.MetadataDirs)), disks), usualMetaservers)
-	cfg.MetadataCache = cmp.Or(cfg.MetadataCache, min(max(share/metaservers, MinMetadataCache), usualMetadataCache))
+	caches := (process.Memory - blocks - memlimit.Limit(process.Memory).Shared()) / storageShare
+	cfg.MetadataCache = cmp.Or(cfg.MetadataCache, min(max(caches/metaservers, MinMetadataCache), usualMetadataCache))
 	process.Reserved = blocks + metaservers*cfg.MetadataCache
 	return process
 }

@@ -14,7 +14,8 @@ func TestAllRolesFitIntoTheProcess(t *testing.T) {
 	for _, limit := range []int64{256 << 20, 512 << 20, 1 << 30, 2 << 30, 64 << 30, math.MaxInt64} {
 		for _, disks := range []int{1, 2, 6, 24, 60} {
 			cfg, alone := machine.Config{Disks: make([]store.Dir, disks)}, gateway.Resources{Memory: limit, Files: 1 << 20}
-			process, given := DivideMemory(alone, &cfg), gateway.Limits{Cache: alone.FitCache(256 << 20)}
+			process := DivideMemory(alone, &cfg)
+			given := gateway.Limits{Cache: process.FitCache(256 << 20)}
 			limits, err := process.Fit(given)
 			most, _ := alone.Fit(given)
 			switch {
@@ -35,7 +36,7 @@ func TestWriteWindowFitsTheRoles(t *testing.T) {
 	}{{512, 12, 16}, {2048, 12, 64}, {4096, 12, 128}, {8192, 12, 256}, {8192, 1, 256}} {
 		cfg, alone := machine.Config{Disks: make([]store.Dir, c.disks)}, gateway.Resources{Memory: c.limitMiB << 20, Files: 1 << 20}
 		process := DivideMemory(alone, &cfg)
-		limits, err := process.Fit(gateway.Limits{Cache: alone.FitCache(256 << 20)})
+		limits, err := process.Fit(gateway.Limits{Cache: process.FitCache(256 << 20)})
 		if got := process.MaxMemoryBudget(limits) >> 20; err != nil || got != c.wantMiB {
 			t.Errorf("%+v: the window may grow to %d MiB: %v", c, got, err)
 		}

@@ -68,8 +68,8 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 			}
 			cfg.RefuseEmpty = !cfg.Format
 			process := gateway.FindResources()
+			limitProcess(process)
 			cfg.MaxMemory = min(max(process.Memory/2, blockserver.MinMaxMemory), blockserver.DefaultMaxMemory)
-			app.LimitMemory(process.Memory - process.Memory/10)
 			if maxMemory != "" {
 				n, err := text.ParseSize(maxMemory)
 				if err != nil {

@@ -159,7 +159,9 @@ func (f *consoleFlags) connect(ctx context.Context, a *app.App) (cfg web.Config,
 		cfg.Client.Close()
 		return cfg, err
 	}
-	app.LimitMemory(consoleMemory)
+	process := gateway.FindResources()
+	process.Memory = min(process.Memory, consoleMemory)
+	limitProcess(process)
 	if own := cfg.Client; a.TLS.IsSet() {
 		cfg.OpenWithKey = func(ctx context.Context, key access.Key) (*client.Client, error) {
 			return client.Open(ctx, client.Config{Endpoints: own.Metaservers(), Cluster: own.Cluster(), TLS: a.TLS, Key: key})
@@ -168,7 +170,7 @@ func (f *consoleFlags) connect(ctx context.Context, a *app.App) (cfg web.Config,
 	return cfg, nil
 }
 
-// consoleMemory is the soft memory limit of `ashlar console`, in bytes. Several browsers may upload at once.
+// consoleMemory is the most memory that `ashlar console` aims for, in bytes. Several browsers may upload at once.
 const consoleMemory = 512 << 20
 
 func consoleLinkCommand(a *app.App) *cobra.Command {

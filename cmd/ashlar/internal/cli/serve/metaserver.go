@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/recovery"
@@ -140,6 +141,7 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 		{"raft", 7410, &m.cfg.RaftListen, &m.cfg.RaftAdvertise},
 		{"admin", 7430, &m.cfg.AdminListen, &m.cfg.AdminAdvertise},
 	}
+	limitProcess(gateway.FindResources())
 	addAdminPort(m.cfg.Join)
 	badHost := listenAt(cmd, m.host, ports)
 	if m.cfg.Replica.LogInSegments, err = parseRaftLog(m.raftLog); err != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/internal/pacing/memlimit"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
@@ -35,8 +36,13 @@ type Limits struct {
 	Conns, ConnsPerAddress int
 }
 
+// taken returns the memory that the gateway cannot have: that of the other roles, and what all roles share.
+func (r Resources) taken() int64 { return r.Reserved + memlimit.Limit(r.Memory).Shared() }
+
 // FitCache returns a default size of the cache, or less if the process has little memory.
-func (r Resources) FitCache(size int64) int64 { return min(size, r.Memory/8) }
+func (r Resources) FitCache(size int64) int64 {
+	return min(size, max(r.Memory-r.taken(), r.Memory/4)/8)
+}
 
 // Fit fills the zero fields of l, except Cache, with defaults derived from the process's memory and file limits. It
 // refuses values that exceed those limits.
@@ -44,7 +50,7 @@ func (r Resources) Fit(l Limits) (Limits, error) {
 	if l.Memory != 0 && l.Memory < s3.MinMemory {
 		return l, protocol.Errorf(protocol.InvalidArgument, "--max-memory must be at least %s", text.Size(s3.MinMemory))
 	}
-	if need := r.FullLoad(l) - r.Reserved; l.Memory != 0 && need > r.Memory {
+	if need := r.FullLoad(l) - r.taken(); l.Memory != 0 && need > r.Memory {
 		return l, protocol.Errorf(protocol.InvalidArgument,
 			"one and a half times --max-memory and the cache need %s, but this process may use %s; lower --max-memory or --cache, or raise the limit of the process (cgroup, ulimit or GOMEMLIMIT)",
 			text.Size(uint64(need)), text.Size(uint64(r.Memory)))
@@ -59,7 +65,7 @@ func (r Resources) Fit(l Limits) (Limits, error) {
 			"--max-connections must be at most %d, because this process may open %d files; raise that with `ulimit -n`, or LimitNOFILE in systemd", conns, r.Files)
 	}
 	alone := max(min(s3.DefaultMaxMemory, (r.Memory-l.Cache)/2), s3.MinMemory)
-	l.Memory = cmp.Or(l.Memory, min(alone, max((r.Memory-l.Cache-r.Reserved)/2, keptMemory)))
+	l.Memory = cmp.Or(l.Memory, min(alone, max((r.Memory-l.Cache-r.taken())/2, keptMemory)))
 	l.Conns = cmp.Or(l.Conns, int(min(conns, l.Memory/memoryPerConn)))
 	l.ConnsPerAddress = cmp.Or(l.ConnsPerAddress, l.Conns-l.Conns/8)
 	return l, nil
@@ -75,11 +81,16 @@ func (r Resources) MaxMemoryBudget(l Limits) int64 {
 
 // FullLoad returns the memory that all roles need at full load, in bytes. Uncollected heap garbage and socket buffers
 // add 50 % to that of requests.
-func (r Resources) FullLoad(l Limits) int64 { return l.Memory + l.Memory/2 + l.Cache + r.Reserved }
+func (r Resources) FullLoad(l Limits) int64 { return l.Memory + l.Memory/2 + l.Cache + r.taken() }
 
 // HeapTarget returns the memory that Go's garbage collector should stay below, in bytes.
 func (r Resources) HeapTarget(l Limits) int64 {
 	// A cgroup's memory limit also covers socket buffers, which can reach half of the memory for transfers.
 	sockets := l.Memory / 8 * 3
-	return min(l.Memory+l.Memory/4+l.Cache+r.Reserved+baseMemory, r.Memory-r.Memory/10-sockets)
+	return min(l.Memory+l.Memory/4+l.Cache+r.taken()+baseMemory, r.MaxHeap()-sockets)
+}
+
+// MaxHeap returns the memory that the Go runtime may have. The rest is for direct writes, the program's code and the kernel.
+func (r Resources) MaxHeap() int64 {
+	return r.Memory - r.Memory/10 - memlimit.Limit(r.Memory).DirectWrites()
 }

@@ -21,7 +21,7 @@ func TestResources(t *testing.T) {
 		"container":     {free, map[string]string{"proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "1048576\n"}, mib},
 		"slice":         {free, map[string]string{"proc/self/cgroup": "0::/a/b\n", "sys/fs/cgroup/a/b/memory.max": "9000\n", "sys/fs/cgroup/a/memory.high": "7000\n"}, 7000},
 		"version 1":     {free, map[string]string{"proc/self/cgroup": "5:cpu:/a\n4:memory:/docker/x\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "5000\n", "sys/fs/cgroup/a/memory.max": "1"}, 5000},
-		"data":          {rlimits{1024, unlimited, gib}, nil, gib},
+		"data":          {rlimits{1024, unlimited, gib}, map[string]string{"proc/self/status": "VmData:\t 229376 kB\n"}, 700 * mib},
 		"address space": {rlimits{1024, 3 * gib, unlimited}, map[string]string{"proc/self/status": "Name:\tashlar\nVmSize:\t 1048576 kB\n"}, 2 * gib},
 	} {
 		root := fstest.MapFS{}
@@ -36,13 +36,14 @@ func TestResources(t *testing.T) {
 
 func TestFit(t *testing.T) {
 	large, small := Resources{Memory: unlimited, Files: unlimited}, Resources{Memory: 512 * mib, Files: 1024}
+	medium := Resources{Memory: 640 * mib, Files: 1024}
 	for _, c := range []struct {
 		process     Resources
 		given, want Limits
 	}{
 		{large, Limits{}, Limits{Memory: 2 * gib, Conns: 16384, ConnsPerAddress: 14336}},
 		{large, Limits{Memory: 64 * mib, ConnsPerAddress: 5}, Limits{Memory: 64 * mib, Conns: 512, ConnsPerAddress: 5}},
-		{small, Limits{Cache: small.FitCache(256 * mib)}, Limits{Memory: 224 * mib, Cache: 64 * mib, Conns: 512, ConnsPerAddress: 448}},
+		{medium, Limits{Cache: medium.FitCache(256 * mib)}, Limits{Memory: 245 * mib, Cache: 70 * mib, Conns: 512, ConnsPerAddress: 448}},
 		{Resources{Memory: 16 * mib, Files: 64}, Limits{}, Limits{Memory: 32 * mib, Conns: 16, ConnsPerAddress: 14}},
 		{small, Limits{Memory: 320 * mib, Cache: 32 * mib}, Limits{Memory: 320 * mib, Cache: 32 * mib, Conns: 512, ConnsPerAddress: 448}},
 		{process: small, given: Limits{Memory: 320 * mib, Cache: 33 * mib}},

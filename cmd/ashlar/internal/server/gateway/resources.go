@@ -39,7 +39,12 @@ type rlimits struct{ files, addressSpace, data int64 }
 
 // narrow applies the further limits that Linux reports in the file system at root.
 func (l rlimits) narrow(root fs.FS) Resources {
-	memory := min(l.data, cgroupMemory(root))
+	memory := cgroupMemory(root)
+	if l.data != unlimited {
+		// This limit counts mappings, even unused ones: the program's variables, and the gaps that Go leaves in its heap.
+		mapped, _ := readKiB(root, "proc/self/status", "VmData:")
+		memory = min(memory, max(l.data-mapped, 0)/8*7)
+	}
 	if total, found := readKiB(root, "proc/meminfo", "MemTotal:"); found {
 		memory = min(memory, total)
 	}

@@ -1,0 +1,14 @@
+package serve
+
+import (
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
+	"github.com/ashlar/ashlar/internal/pacing/memlimit"
+)
+
+// limitProcess keeps this process within its memory. It must precede the start of any server.
+func limitProcess(process gateway.Resources) {
+	memlimit.Set(memlimit.Limit(process.Memory))
+	memlimit.LimitGarbage()
+	app.LimitMemory(process.MaxHeap())
+}
