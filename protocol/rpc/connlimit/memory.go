@@ -101,7 +101,7 @@ func (b *budget) forget(c *Conn) {
 }
 
 // change edits the charge of c. If mayRefuse is set and an admitted request would exceed its share, it changes nothing
-// and returns the error.
+// and returns the error. An evicted connection gets Busy.
 func (b *budget) change(c *Conn, mayRefuse bool, edit func(*charge)) (err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -120,6 +120,9 @@ func (b *budget) change(c *Conn, mayRefuse bool, edit func(*charge)) (err error)
 	b.count(c, 1)
 	b.conns.MoveToBack(c.place)
 	b.evict()
+	if c.place == nil {
+		return errNoMemory()
+	}
 	return err
 }
 
