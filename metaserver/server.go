@@ -23,6 +23,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
+	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
@@ -244,7 +245,7 @@ func (s *Server) startBackground() {
 			s.failUnlessClosing("client", s.client.Serve(s.ports.client))
 		})
 		s.background.Go(func() {
-			s.failUnlessClosing("admin", s.adminHTTP.Serve(s.cfg.trust.Listen(s.ports.admin, &s.refused.admin)))
+			s.failUnlessClosing("admin", s.adminHTTP.Serve(connlimit.Listen(s.cfg.trust.Listen(s.ports.admin, &s.refused.admin))))
 		})
 		s.background.Go(func() { s.watchLeadership(ctx) })
 		s.background.Go(func() { s.watchContacts(ctx) })
