@@ -82,6 +82,11 @@ func TestUnfinishedForkIsNotShort(t *testing.T) {
 				t.Errorf("%s in %s: %v", call, bucket, err)
 			}
 		}
+		for _, err := range []error{errorOf(w.c.CopyPrefix(ctx, bucket, "", "copy", "")), errorOf(w.c.CreateSnapshot(ctx, bucket, "now"))} {
+			if !errors.Is(err, client.ErrIncomplete) {
+				t.Errorf("a copy of %s: %v", bucket, err)
+			}
+		}
 		must(firstError(w.c.List(ctx, bucket, client.AcceptIncomplete())))
 	}
 

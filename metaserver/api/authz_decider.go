@@ -105,7 +105,9 @@ func (d *decider) decideNow() error {
 	}
 	decide := d.pending
 	err := d.decideAt(pb.Level_LEVEL_STALE, decide)
-	if isRefusal(err) || movemark.IsRefusal(err) || err == nil && len(d.check.RefusedItems) > 0 {
+	isTooEarly := movemark.IsRefusal(err) || protocol.KindOf(err) == protocol.Incomplete
+	refusesItems := err == nil && len(d.check.RefusedItems) > 0
+	if isRefusal(err) || isTooEarly || refusesItems {
 		err = d.decideAt(pb.Level_LEVEL_LINEARIZABLE, decide)
 	}
 	if err == nil {

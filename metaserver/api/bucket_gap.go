@@ -49,3 +49,24 @@ func explainingMiss(lookUp lookupFunc) lookupFunc {
 		}
 	}
 }
+
+// guardSource refuses a copy, a snapshot or a fork of an incomplete bucket, because the result would look whole.
+func (d *decider) guardSource(request any) error {
+	var bucket, prefix string
+	switch q := request.(type) {
+	case *pb.CopyPrefixRequest:
+		bucket, prefix = q.GetBucket(), q.GetPrefix()
+	case *pb.SnapshotCreateRequest, *pb.BucketForkRequest:
+		if source := q.(namesPast); source.GetAt() == nil {
+			bucket = source.GetBucket()
+		}
+	}
+	if bucket == "" {
+		return nil
+	}
+	gap, err := state.FindBucketGap(d.view, bucket, prefix)
+	if gap == nil || gap.GetIsAbsent() {
+		return err
+	}
+	return protocol.Errorf(protocol.Incomplete, "%s", gap.GetDetail())
+}

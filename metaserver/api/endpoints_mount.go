@@ -52,7 +52,10 @@ func forClients[Q any, PQ request[Q], A rpc.Message](
 		if err := needs(d, action, q); err != nil {
 			return err
 		}
-		return d.guardMove(q)
+		if err := d.guardMove(q); err != nil {
+			return err
+		}
+		return d.guardSource(q)
 	}
 	admit := func(d *decider, q PQ) (err error) {
 		if needs == nil {

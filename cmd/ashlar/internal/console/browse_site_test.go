@@ -50,7 +50,7 @@ func (s *site) put(name, content string, opts ...client.Option) client.Object {
 func (s *site) expect(pairs ...string) {
 	s.t.Helper()
 	var found []string
-	for e, err := range s.Client.List(s.t.Context(), s.bucket) {
+	for e, err := range s.Client.List(s.t.Context(), s.bucket, client.AcceptIncomplete()) {
 		must(s.t, err)
 		r, err := s.Client.Get(s.t.Context(), s.bucket, e.Name)
 		must(s.t, err)

@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // tablePage is how many rows ls prints at a time, so that a long listing appears early.
@@ -143,7 +144,7 @@ func printFound[E any](
 	var rows [][]string
 	found := bucket == ""
 	for entry, err := range entries {
-		if errors.Is(err, client.ErrNoSuchBucket) && !found {
+		if errors.Is(err, client.ErrNoSuchBucket) && !found && !wasDeleted(ctx, c, bucket) {
 			break // It may be an implicit bucket that was emptied.
 		}
 		if err != nil {
@@ -168,6 +169,14 @@ func printFound[E any](
 		return app.CheckBucketExists(ctx, c, bucket)
 	}
 	return a.Screen.PrintTable(rows)
+}
+
+// wasDeleted reports whether the audit log shows the caller that a bucket with this name was deleted.
+func wasDeleted(ctx context.Context, c *client.Client, bucket string) bool {
+	for _, err := range c.Audit(ctx, client.AuditFilter{Bucket: bucket, Kinds: []pb.AuditKind{pb.AuditKind_AUDIT_KIND_BUCKET_DELETED}}) {
+		return err == nil
+	}
+	return false
 }
 
 // printEntry prints a prefix as {"prefix": ...} and an object as itself.
