@@ -140,6 +140,24 @@ func TestUndoOfPurgedVersions(t *testing.T) {
 	}
 }
 
+// The owner has deleted these names last, and nothing is left to show that.
+func TestUndoDoesNotGuessWhatMissingVersionsWere(t *testing.T) {
+	u := newUndoTest(t, withVersions)
+	u.put("desk", "deleted", "old")
+	u.put("desk", "overwritten", "old")
+	at := u.now()
+	u.remove("laptop", "deleted")
+	gone := map[string][]string{"overwritten": {u.put("laptop", "overwritten", "bad")}}
+	for _, name := range []string{"deleted", "overwritten"} {
+		ids := append(gone[name], u.put("desk", name, "new"), u.remove("desk", name))
+		u.put("laptop", name, "bad")
+		for _, id := range ids {
+			u.send("desk", purgeCommand("docs", name, id))
+		}
+	}
+	u.undo(at, "deleted STAYS VERSION_GONE, overwritten STAYS VERSION_GONE", "laptop")
+}
+
 func TestUndoOfPurgedMarkers(t *testing.T) {
 	for _, h := range []bucketHistory{withVersions, withBoth} {
 		u := newUndoTest(t, h)

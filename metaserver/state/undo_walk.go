@@ -88,13 +88,21 @@ func (w undoWalk) readRows() (done bool) {
 // visit judges the changes of a period, the newest first.
 func (w undoWalk) visit(p period) {
 	w.checkLink(p)
-	if p.object.DeleteMarker {
-		deletesNothing := !p.followsObject && !w.step.isOld(p.begun) && !w.isLater(p.begun)
-		if !deletesNothing {
-			w.visitBeginning(p, nil)
-		}
-		return
+	switch {
+	case !p.object.DeleteMarker:
+		w.visitObject(p)
+	case !w.deletesNothing(p):
+		w.judge(nameChange{Change: p.begun, asOf: p.asOf})
 	}
+	w.Change, w.NeedsObject = p.begun.Version, p.followsObject
+}
+
+// deletesNothing reports whether the walk ignores a delete marker, because the name had no object anyway.
+func (w undoWalk) deletesNothing(marker period) bool {
+	return !marker.followsObject && !w.step.isOld(marker.begun) && !w.isLater(marker.begun)
+}
+
+func (w undoWalk) visitObject(p period) {
 	ended := VersionFromPB(p.ended.Version)
 	wasDeleted := w.Change == nil || ended.Less(VersionFromPB(w.Change))
 	if !ended.IsZero() && wasDeleted {
@@ -109,32 +117,38 @@ func (w undoWalk) visit(p period) {
 			break
 		}
 	}
-	w.visitBeginning(p, p.object)
+	w.judge(nameChange{Change: p.begun, left: p.object, asOf: p.asOf})
 }
 
-func (w undoWalk) visitBeginning(p period, left *record.Object) {
-	w.judge(nameChange{Change: p.begun, left: left, asOf: p.asOf})
-	w.Change = p.begun.Version
-	w.NeedsObject = p.followsObject
-}
-
-// checkLink notices if versions are missing between the last change and p. That matters if the last change has ended
-// one of them, or if the senders have ended p: then nobody knows who has changed the name after them.
+// checkLink notices if versions that matter are missing between the last change and p. p is zero after the oldest row.
 func (w undoWalk) checkLink(p period) {
 	ended := VersionFromPB(p.ended.GetVersion())
-	isLinked := ended == VersionFromPB(w.Change) && !p.object.GetDeleteMarker()
-	endedByThem := p.object != nil && !p.object.DeleteMarker && !w.step.isOld(p.ended) && w.step.isTheirs(p.ended.By)
-	needsLink := w.NeedsObject || endedByThem
-	isMissing := w.history.byVersions && needsLink && !isLinked && w.step.m.enforces(UndoNeedsLink)
-	w.NeedsObject = false
+	isLinked := ended == VersionFromPB(w.Change)
+	lacksObject := w.NeedsObject && (!isLinked || p.object.GetDeleteMarker())
+	isMissing := lacksObject || !isLinked && w.wouldGoPast(p)
 	switch {
-	case w.IsDone || !isMissing || w.isSkipped(ended):
+	case w.IsDone || !w.history.byVersions || !isMissing || w.isSkipped(ended) || !w.step.m.enforces(UndoNeedsLink):
 	case !w.HasChosen:
 		w.giveUp()
 	default:
 		w.SkipTo = nil
 		w.meetOther()
 	}
+}
+
+// wouldGoPast reports whether the last delete that p knows of would not stop the walk. A missing version after p may be
+// somebody else's, and would stop it.
+func (w undoWalk) wouldGoPast(p period) bool {
+	last := p.ended
+	switch {
+	case p.object == nil:
+		return false
+	case p.object.DeleteMarker && w.deletesNothing(p):
+		return true
+	case p.object.DeleteMarker:
+		last = p.begun
+	}
+	return !w.step.isOld(last) && w.step.isTheirs(last.By)
 }
 
 func (w undoWalk) judge(c nameChange) {
