@@ -9,12 +9,11 @@
 package pb
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1075,30 +1074,27 @@ func file_wire_quota_proto_rawDescGZIP() []byte {
 	return file_wire_quota_proto_rawDescData
 }
 
-var (
-	file_wire_quota_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
-	file_wire_quota_proto_goTypes  = []any{
-		(*Amount)(nil),            // 0: ashlar.v1.Amount
-		(*BucketUsage)(nil),       // 1: ashlar.v1.BucketUsage
-		(*UsageRequest)(nil),      // 2: ashlar.v1.UsageRequest
-		(*UsageAnswer)(nil),       // 3: ashlar.v1.UsageAnswer
-		(*QuotaCheckRequest)(nil), // 4: ashlar.v1.QuotaCheckRequest
-		(*QuotaReservation)(nil),  // 5: ashlar.v1.QuotaReservation
-		(*QuotaCheckAnswer)(nil),  // 6: ashlar.v1.QuotaCheckAnswer
-		(*Limit)(nil),             // 7: ashlar.v1.Limit
-		(*OwnerUsage)(nil),        // 8: ashlar.v1.OwnerUsage
-		(*OwnerUsageRequest)(nil), // 9: ashlar.v1.OwnerUsageRequest
-		(*OwnerUsageAnswer)(nil),  // 10: ashlar.v1.OwnerUsageAnswer
-		(*RateLimitsRequest)(nil), // 11: ashlar.v1.RateLimitsRequest
-		(*RateLimitsAnswer)(nil),  // 12: ashlar.v1.RateLimitsAnswer
-		(*RateLimit)(nil),         // 13: ashlar.v1.RateLimit
-		Level(0),                  // 14: ashlar.v1.Level
-		(*Version)(nil),           // 15: ashlar.v1.Version
-		(*Precondition)(nil),      // 16: ashlar.v1.Precondition
-		(*LockChange)(nil),        // 17: ashlar.v1.LockChange
-	}
-)
-
+var file_wire_quota_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_wire_quota_proto_goTypes = []any{
+	(*Amount)(nil),            // 0: ashlar.v1.Amount
+	(*BucketUsage)(nil),       // 1: ashlar.v1.BucketUsage
+	(*UsageRequest)(nil),      // 2: ashlar.v1.UsageRequest
+	(*UsageAnswer)(nil),       // 3: ashlar.v1.UsageAnswer
+	(*QuotaCheckRequest)(nil), // 4: ashlar.v1.QuotaCheckRequest
+	(*QuotaReservation)(nil),  // 5: ashlar.v1.QuotaReservation
+	(*QuotaCheckAnswer)(nil),  // 6: ashlar.v1.QuotaCheckAnswer
+	(*Limit)(nil),             // 7: ashlar.v1.Limit
+	(*OwnerUsage)(nil),        // 8: ashlar.v1.OwnerUsage
+	(*OwnerUsageRequest)(nil), // 9: ashlar.v1.OwnerUsageRequest
+	(*OwnerUsageAnswer)(nil),  // 10: ashlar.v1.OwnerUsageAnswer
+	(*RateLimitsRequest)(nil), // 11: ashlar.v1.RateLimitsRequest
+	(*RateLimitsAnswer)(nil),  // 12: ashlar.v1.RateLimitsAnswer
+	(*RateLimit)(nil),         // 13: ashlar.v1.RateLimit
+	(Level)(0),                // 14: ashlar.v1.Level
+	(*Version)(nil),           // 15: ashlar.v1.Version
+	(*Precondition)(nil),      // 16: ashlar.v1.Precondition
+	(*LockChange)(nil),        // 17: ashlar.v1.LockChange
+}
 var file_wire_quota_proto_depIdxs = []int32{
 	0,  // 0: ashlar.v1.BucketUsage.quota:type_name -> ashlar.v1.Amount
 	0,  // 1: ashlar.v1.BucketUsage.total:type_name -> ashlar.v1.Amount

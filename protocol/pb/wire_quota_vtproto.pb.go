@@ -6,10 +6,9 @@ package pb
 
 import (
 	fmt "fmt"
-	io "io"
-
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	io "io"
 )
 
 const (
@@ -1333,7 +1332,6 @@ func (m *Amount) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *BucketUsage) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -1741,7 +1739,6 @@ func (m *BucketUsage) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *UsageRequest) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -1880,7 +1877,6 @@ func (m *UsageRequest) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *UsageAnswer) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2054,7 +2050,6 @@ func (m *UsageAnswer) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *QuotaCheckRequest) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2297,7 +2292,6 @@ func (m *QuotaCheckRequest) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *QuotaReservation) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2454,7 +2448,6 @@ func (m *QuotaReservation) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *QuotaCheckAnswer) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2574,7 +2567,6 @@ func (m *QuotaCheckAnswer) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *Limit) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2721,7 +2713,6 @@ func (m *Limit) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *OwnerUsage) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2898,7 +2889,6 @@ func (m *OwnerUsage) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *OwnerUsageRequest) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3014,7 +3004,6 @@ func (m *OwnerUsageRequest) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *OwnerUsageAnswer) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3152,7 +3141,6 @@ func (m *OwnerUsageAnswer) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *RateLimitsRequest) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3240,7 +3228,6 @@ func (m *RateLimitsRequest) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *RateLimitsAnswer) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3382,7 +3369,6 @@ func (m *RateLimitsAnswer) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-
 func (m *RateLimit) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
