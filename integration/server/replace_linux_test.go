@@ -4,9 +4,12 @@ package server
 
 import (
 	"encoding/json"
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -175,4 +178,29 @@ func TestOneOfTwoVotersIsKeptWhileItMayHaveTheLastCopy(t *testing.T) {
 	expect(t, b.AwaitSuccess("disk", "forget", "b"), "damages no object", "quorum again")
 	b.AwaitSuccess("get", "spread/large", "back")
 	b.shell("cmp large back")
+}
+
+func TestTheFolderOfARemovedDiskIsNotMadeAgain(t *testing.T) {
+	t.Parallel()
+	m := NewMachine(t, ashlar, nil)
+	old := filepath.Join(t.TempDir(), "old")
+	m.Start(old, "--backup-every", "0")
+	m.Stop()
+	m.Start(old, "new", "--backup-every", "0")
+	awaitTwoCopies(m)
+	m.Run("node", "drain", "1", "--wait")
+	m.AwaitSuccess("node", "remove", "1")
+	if err := os.Rename(old, old+".away"); err != nil {
+		t.Fatal(err)
+	}
+	wait.Until(t, "the server has noticed the missing folder", func() bool { return strings.Contains(m.Log(), "was removed from the cluster") })
+	m.Stop()
+	m.Start(old, "new", "--backup-every", "0")
+	if _, err := os.Stat(old); !errors.Is(err, fs.ErrNotExist) {
+		t.Fatalf("the folder was made again: %v", err)
+	}
+	if err := os.Mkdir(old, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	awaitTwoCopies(m)
 }

@@ -36,6 +36,8 @@ type Folder struct {
 	Foreign string
 	// IsFormerDisk means that the folder has a machine's login.
 	IsFormerDisk bool
+	// LacksDisk means that the folder does not exist, and that its file system is not an empty disk.
+	LacksDisk bool
 	// Err says why the folder cannot be read.
 	Err error
 }
@@ -61,6 +63,10 @@ func Inspect(path string) Folder {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		f.Err = protocol.Errorf(protocol.Disk, "%w", err)
 		return f
+	}
+	if err != nil {
+		others, err := systemfile.ReadDirWithout(f.Mount)
+		f.LacksDisk = err != nil || len(others) > 0
 	}
 	harmless := []string{LockFile, MarkerFile + durablefile.TempSuffix, CalledFile, CalledFile + durablefile.TempSuffix}
 	harmless = append(harmless, HTTPSFile) // the gateway may renew it while a disk is being replaced

@@ -152,6 +152,17 @@ func (f Folder) IsUnmounted(former *Entry) bool {
 	return hasLostMountPoint || f.Source.Lacks(former.Source)
 }
 
+// IsTakenAway reports whether the operator has removed the disk of f, and then its folder. Making the folder again would
+// fill the disk that is to be retired, or the one below it. former may be nil.
+func (f Folder) IsTakenAway(former *Entry) bool {
+	return former != nil && former.WasRemoved && f.LacksDisk
+}
+
+// ExplainTakenAway says what to do about a folder whose IsTakenAway is true.
+func (f Folder) ExplainTakenAway() string {
+	return f.Path + " does not exist, and its disk was removed from the cluster; take it out of the command line, or create the folder to add a new disk there"
+}
+
 // IsEmptyDiskFor reports whether an empty disk is mounted in the place of a missing one.
 func (f Folder) IsEmptyDiskFor(missing Entry) bool {
 	isEmpty := f.Err == nil && f.Marker == nil && f.Foreign == ""
@@ -223,6 +234,8 @@ func judgeUnmarked(f Folder, former *Entry, awaits, format bool) (why string, er
 		return f.Path + " is empty, and " + f.describeMissingMount(former), nil
 	case format:
 		return "", nil
+	case f.IsTakenAway(former):
+		return f.ExplainTakenAway(), nil
 	case f.Unmounted != "":
 		return f.explainUnmounted(), nil
 	case awaits:

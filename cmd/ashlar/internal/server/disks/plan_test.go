@@ -36,6 +36,9 @@ func TestPlan(t *testing.T) {
 	broken := Folder{Path: "/b", Mount: "/b", Err: protocol.Errorf(protocol.Disk, "input/output error")}
 	// A container sees the host's mount point instead of the disk.
 	bare := Folder{Path: "/b", Mount: "/b", Source: "/mnt/b"}
+	removed := recordOf(6, "a", "b")
+	removed.Lost[0].WasRemoved = true
+	afterRemoval, takenAway := marked("/a", "a", removed), Folder{Path: "/b", Mount: "/b", LacksDisk: true}
 	used := Folder{Path: "/c", Mount: "/", Foreign: "photos"}
 
 	for name, c := range map[string]struct {
@@ -70,6 +73,8 @@ func TestPlan(t *testing.T) {
 		"replaced":                       {folders: []Folder{a, mounted("/b")}, lost: []string{"b"}, want: "[/a] [/b] [b]"},
 		"given up, and not replaced":     {folders: []Folder{a, unmounted("/b")}, lost: []string{"b"}, want: "[/a] [] [b]"},
 		"given up while it is there":     {folders: []Folder{a, b}, lost: []string{"b"}, want: "[/a] [] [b]"},
+		"removed, and taken away":        {folders: []Folder{afterRemoval, takenAway}, want: "[/a] [] []"},
+		"removed, and replaced":          {folders: []Folder{afterRemoval, mounted("/b")}, want: "[/a] [/b] []"},
 		"all given up":                   {folders: []Folder{a}, lost: []string{"a"}, refusal: "no disk of this machine is left"},
 		"a stale disk with a later copy": {folders: []Folder{marked("/a", "a", onlyA), marked("/b", "b", recordOf(7, "a b", ""))}, want: "[/a] [] []"},
 		"a stale disk alone":             {folders: []Folder{unmounted("/a"), b}, remembered: &onlyA, lost: []string{"a"}, refusal: "out of date"},

@@ -15,7 +15,7 @@ type vacancy struct {
 	// guard is replaced when mounts changes, because a call to the former disk may never return.
 	guard  *hung.Guard
 	mounts string
-	// wasEmpty is the result of the previous look, and said the last error in the log.
+	// wasEmpty is the result of the previous look, and said the last reason in the log.
 	wasEmpty bool
 	said     string
 }
@@ -64,6 +64,12 @@ func (m *Machine) fillVacancy(ctx context.Context, v *vacancy, named disks.Folde
 		return f.Err
 	case err != nil || f.Err != nil || f.IsUnmounted(former) || f.Unmounted != "" || f.Marker != nil && f.Marker.Disk == former.ID:
 		return nil // no other disk is there yet
+	case f.IsTakenAway(former):
+		if v.said != f.ExplainTakenAway() {
+			v.said = f.ExplainTakenAway()
+			m.log.Info(v.said)
+		}
+		return nil
 	case f.Marker != nil || f.Foreign != "":
 		return refuse("%s is not empty; mount an empty disk there", f.Path)
 	}
