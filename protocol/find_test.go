@@ -20,8 +20,12 @@ func TestMatchName(t *testing.T) {
 		{"a/*.jpg", "x/a/c.jpg", false},
 		{"?[0-9]", "é7", true},
 		{`\[*`, "[a]", true},
+		{"**raw**", "top/video/raw/a.mp4", true},
+		{"**o/r**", "top/video/raw/a.mp4", true},
+		{"**top**", "top/video/raw/a.mp4", false},
+		{"*raw*", "top/video/raw/a.mp4", false},
 	} {
-		if err := CheckPattern(c.pattern); err != nil || MatchName(c.pattern, c.name) != c.want {
+		if err := CheckPattern(c.pattern); err != nil || MatchName(c.pattern, "top/", c.name) != c.want {
 			t.Errorf("%q on %q: want %v; %v", c.pattern, c.name, c.want, err)
 		}
 	}
