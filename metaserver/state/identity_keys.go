@@ -142,6 +142,30 @@ func (a *applier) auditKeyOf(kind pb.AuditKind, id string, k *record.Key, change
 	a.addAuditRow(row)
 }
 
+// maxAuditedGrants bounds the grants that the audit row of a key names.
+const maxAuditedGrants = 8
+
+// describeRights says what a new or changed key may do, for its audit row.
+func (a *applier) describeRights(k *record.Key) (rights []string) {
+	if a.level() < 10 {
+		return nil
+	}
+	named := k.Grants[:min(len(k.Grants), maxAuditedGrants)]
+	for _, g := range GrantsFromPB(named) {
+		rights = append(rights, "allow "+g.String())
+	}
+	if len(named) < len(k.Grants) {
+		rights = append(rights, "further permissions")
+	}
+	if k.Policy != "" {
+		rights = append(rights, "policy")
+	}
+	if k.Owner != "" {
+		rights = append(rights, "owner "+k.Owner)
+	}
+	return rights
+}
+
 func validateSetKey(q *record.SetKey) error { return validateKeyID(q.Id) }
 
 // setKey makes the key of a user inactive, or active again.

@@ -183,7 +183,7 @@ func (a *applier) addKey(id string, row *record.Key, keepMs uint64, kind pb.Audi
 	if a.level() >= 3 && CheckNotRevoked(a, id) != nil {
 		a.delete(keyRevokedKey(id))
 	}
-	a.auditKeyOf(kind, id, row)
+	a.auditKeyOf(kind, id, row, a.describeRights(row)...)
 	return a.success()
 }
 

@@ -304,7 +304,9 @@ type KeyInfo struct {
 	SelfMade bool `protobuf:"varint,45,opt,name=self_made,json=selfMade,proto3" json:"self_made,omitempty"`
 	Paused   bool `protobuf:"varint,46,opt,name=paused,proto3" json:"paused,omitempty"`
 	// Absent if the key has a user, names no bucket, or is from below feature level 10 and not bound yet.
-	Bindings      *Bindings `protobuf:"bytes,1330,opt,name=bindings,proto3" json:"bindings,omitempty"`
+	Bindings *Bindings `protobuf:"bytes,1330,opt,name=bindings,proto3" json:"bindings,omitempty"`
+	// It is refused, because its user is disabled.
+	UserDisabled  bool `protobuf:"varint,1390,opt,name=user_disabled,json=userDisabled,proto3" json:"user_disabled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -463,6 +465,13 @@ func (x *KeyInfo) GetBindings() *Bindings {
 		return x.Bindings
 	}
 	return nil
+}
+
+func (x *KeyInfo) GetUserDisabled() bool {
+	if x != nil {
+		return x.UserDisabled
+	}
+	return false
 }
 
 type KeyCreateRequest struct {
@@ -2260,7 +2269,7 @@ const file_wire_key_proto_rawDesc = "" +
 	"\abuckets\x18\x01 \x03(\v2\x12.ashlar.v1.BindingR\abuckets\"7\n" +
 	"\aBinding\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x14\n" +
-	"\x05owner\x18\x02 \x01(\tR\x05owner\"\xc9\x04\n" +
+	"\x05owner\x18\x02 \x01(\tR\x05owner\"\xef\x04\n" +
 	"\aKeyInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12(\n" +
@@ -2283,7 +2292,9 @@ const file_wire_key_proto_rawDesc = "" +
 	"\tself_made\x18- \x01(\bR\bselfMade\x12\x16\n" +
 	"\x06paused\x18. \x01(\bR\x06paused\x120\n" +
 	"\bbindings\x18\xb2\n" +
-	" \x01(\v2\x13.ashlar.v1.BindingsR\bbindings\"\xd3\x01\n" +
+	" \x01(\v2\x13.ashlar.v1.BindingsR\bbindings\x12$\n" +
+	"\ruser_disabled\x18\xee\n" +
+	" \x01(\bR\fuserDisabled\"\xd3\x01\n" +
 	"\x10KeyCreateRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12(\n" +
 	"\x06grants\x18\x02 \x03(\v2\x10.ashlar.v1.GrantR\x06grants\x12\x17\n" +

@@ -216,6 +216,18 @@ func (m *KeyInfo) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.UserDisabled {
+		i--
+		if m.UserDisabled {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x56
+		i--
+		dAtA[i] = 0xf0
+	}
 	if m.Bindings != nil {
 		size, err := m.Bindings.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -2192,6 +2204,9 @@ func (m *KeyInfo) SizeVT() (n int) {
 		l = m.Bindings.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.UserDisabled {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -3761,6 +3776,26 @@ func (m *KeyInfo) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 1390:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field UserDisabled", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.UserDisabled = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -86,7 +86,7 @@ func (v *Verbs) set(ctx context.Context, q *record.SetKey) (*pb.KeySetAnswer, er
 	return &pb.KeySetAnswer{Key: info, Version: at}, err
 }
 
-// describeWithUser is describeKey with the name of the key's user, and whether the key is paused.
+// describeWithUser is describeKey with the name of the key's user, and whether the key is refused because of that user.
 func describeWithUser(r state.Reader, cluster *record.Cluster, k state.ClientKey, now state.KeyTimes) (*pb.KeyInfo, error) {
 	info := describeKey(k, now)
 	if k.UserId == "" {
@@ -94,6 +94,7 @@ func describeWithUser(r state.Reader, cluster *record.Cluster, k state.ClientKey
 	}
 	user, err := state.IdentityByID(r, k.UserId)
 	info.User, info.Paused = user.GetName(), state.IsKeyPaused(cluster, k, user, now)
+	info.UserDisabled = user.GetDisabled()
 	return info, err
 }
 
