@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/bits"
 	"strings"
+	"unicode"
 
 	"github.com/dustin/go-humanize"
 
@@ -38,6 +39,20 @@ func ParseSize(text string) (uint64, error) {
 			protocol.Quote(text))
 	}
 	return n, nil
+}
+
+// minBareCapacity is the smallest capacity that may be written without a unit.
+const minBareCapacity = 1_000_000
+
+// ParseCapacity is ParseSize for a quota, a rate, or a size of memory or disk space. It refuses a small number without a
+// unit, because 500 hardly means bytes there.
+func ParseCapacity(text string) (uint64, error) {
+	n, err := ParseSize(text)
+	hasUnit := strings.ContainsFunc(text, unicode.IsLetter)
+	if err == nil && !hasUnit && n > 0 && n < minBareCapacity {
+		return 0, protocol.Errorf(protocol.InvalidArgument, "%s has no unit; write it as in %dMiB or %[2]dGiB, or %[2]dB for bytes", protocol.Quote(text), n)
+	}
+	return n, err
 }
 
 // hasDecimalComma finds the commas that humanize must not drop: it would read 1,5TB as 15 TB.

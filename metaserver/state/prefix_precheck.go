@@ -226,7 +226,7 @@ func (c *precheck) guardPeaks() error {
 		if c.isAbsent(bucket) { // the quota has outlived it
 			verb = "create"
 		}
-		next := fmt.Sprintf("raise the quota with `ashlar bucket %s %s %s %d`", verb, bucket, l.flag, used+peak)
+		next := fmt.Sprintf("raise the quota with `ashlar bucket %s %s %s %d%s`", verb, bucket, l.flag, used+peak, l.flagUnit)
 		if c.job.Copy.Fork != nil {
 			next = "choose another name"
 		}

@@ -99,7 +99,7 @@ func TestPrecheckNamesTheQuotaThatFits(t *testing.T) {
 		c.mustApply(sizedCommit("docs", fmt.Sprint(i), 101))
 	}
 	q := restoreCheck(at, &pb.Restore{Undo: "undo"})
-	if _, err := c.precheck(q, 2); !strings.HasSuffix(fmt.Sprint(err), "`ashlar bucket set docs --quota 1304`") {
+	if _, err := c.precheck(q, 2); !strings.HasSuffix(fmt.Sprint(err), "`ashlar bucket set docs --quota 1304B`") {
 		t.Errorf("with an undo snapshot: %v", err)
 	}
 	if _, err := c.precheck(restoreCheck(at, &pb.Restore{}), 2); err != nil {

@@ -219,11 +219,13 @@ type quotaLimit struct {
 	of         func(amount) uint64
 	show       func(uint64) string
 	unit, flag string
+	// flagUnit follows the number in a value of the flag.
+	flagUnit string
 }
 
 var quotaLimits = []quotaLimit{
-	{func(x amount) uint64 { return x.bytes }, text.Size, "", "--quota"},
-	{func(x amount) uint64 { return x.objects }, func(n uint64) string { return strconv.FormatUint(n, 10) }, " objects", "--quota-objects"},
+	{func(x amount) uint64 { return x.bytes }, text.Size, "", "--quota", "B"},
+	{func(x amount) uint64 { return x.objects }, func(n uint64) string { return strconv.FormatUint(n, 10) }, " objects", "--quota-objects", ""},
 }
 
 func quotaOf(row *record.Bucket) amount { return amount{row.QuotaObjects, row.QuotaBytes} }

@@ -6,11 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"go.yaml.in/yaml/v3"
 
@@ -250,18 +248,23 @@ func parseCORSRule(n node) (r s3.CORSRule, err error) {
 		if *list.words, err = value.words(); err != nil {
 			return r, err
 		}
-		for _, word := range *list.words {
-			if strings.ContainsFunc(word, func(c rune) bool { return c <= ' ' || c > '~' || c == ',' }) {
-				return r, value.errorf("%s has a space, a comma or a character that is not ASCII; write several values as [a, b]", protocol.Quote(word))
+		for i, word := range *list.words {
+			if list.words == &r.AllowedOrigin {
+				r.AllowedOrigin[i], err = bucketsetting.ParseOrigin(word)
+			} else {
+				err = bucketsetting.CheckCORSWord(word)
+			}
+			if err != nil {
+				return r, value.locate(err)
 			}
 		}
 	}
 	if value, named := fields["max-age"]; named {
-		age, err := parseTime(time.Second, math.MaxInt32*time.Second)(value)
+		seconds, err := expect(bucketsetting.ParseMaxAge)(value)
 		if err != nil {
 			return r, err
 		}
-		r.MaxAgeSeconds = new(int(age / time.Second))
+		r.MaxAgeSeconds = &seconds
 	}
 	if len(r.AllowedOrigin) == 0 || len(r.AllowedMethod) == 0 {
 		return r, n.errorf("a CORS rule needs origins and methods; add both")

@@ -56,7 +56,7 @@ func actionFields() []ruleField {
 	return []ruleField{
 		daysField("expire-after", lifecycle.FieldDays, func(r *lifecycle.Rule) *int64 { return &r.Days }),
 		{"expire-on", lifecycle.FieldDate, func(n node, r *lifecycle.Rule) (err error) {
-			r.Date, err = expect(parseDate)(n)
+			r.Date, err = expect(ParseDate)(n)
 			return err
 		}, func(r lifecycle.Rule) string { return textIf(!r.Date.IsZero(), r.Date.UTC().Format(time.DateOnly)) }},
 		daysField("expire-noncurrent-after", lifecycle.FieldNoncurrentDays, func(r *lifecycle.Rule) *int64 { return &r.NoncurrentDays }),
@@ -132,7 +132,8 @@ func parseKept(text string) (int64, error) {
 	return n, nil
 }
 
-func parseDate(input string) (time.Time, error) {
+// ParseDate parses the date on which a lifecycle rule expires objects. Its error describes the expected format.
+func ParseDate(input string) (time.Time, error) {
 	date, err := text.ParseTime(input, time.UTC)
 	if err != nil || !lifecycle.IsDate(date) {
 		return date, fmt.Errorf("a date such as 2030-01-31, or a midnight in UTC; not %s", protocol.Quote(input))

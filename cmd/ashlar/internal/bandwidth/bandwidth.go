@@ -18,15 +18,15 @@ var (
 )
 
 // Parse returns the bytes per second of a rate such as 10MiB, 10MB/s, 100Mbit or 100Mbps. ok is false for other text,
-// and for less than a byte per second.
+// for a small number without a unit, and for less than a byte per second.
 func Parse(input string) (bytes int64, ok bool) {
 	size, unitsPerByte := strings.TrimSuffix(input, "/s"), uint64(1)
 	if match := inBits.FindStringSubmatch(input); match != nil {
-		size, unitsPerByte = match[1], 8
+		size, unitsPerByte = match[1]+"B", 8
 	} else if strings.HasSuffix(input, "Bps") {
 		size = strings.TrimSuffix(input, "ps")
 	}
-	n, err := text.ParseSize(size)
+	n, err := text.ParseCapacity(size)
 	n /= unitsPerByte
 	return int64(n), err == nil && n > 0 && n <= math.MaxInt64
 }

@@ -15,9 +15,9 @@ func ParseQuota(input string) (int64, error) {
 	if strings.EqualFold(input, "off") {
 		return 0, nil
 	}
-	n, err := text.ParseSize(input)
+	n, err := text.ParseCapacity(input)
 	if err != nil || n == 0 || n > math.MaxInt64 {
-		return 0, fmt.Errorf("a size above 0, as in 500GiB or 2TB, or off; not %s", protocol.Quote(input))
+		return 0, fmt.Errorf("a size above 0 with a unit, as in 500GiB or 2TB, or off; not %s", protocol.Quote(input))
 	}
 	return int64(n), nil
 }

@@ -52,7 +52,7 @@ func TestRestoreThatCannotFitIsRefused(t *testing.T) {
 	s.put("b", "now")
 	s.setQuota(18)
 	address := s.url("/restore", "at", "monday")
-	if p := s.Get(address).Expect(200, "2 to restore", "cannot start", "--quota 22", "legal hold of 1 object"); !strings.Contains(p.Body, disabledRestore) {
+	if p := s.Get(address).Expect(200, "2 to restore", "cannot start", "--quota 22B", "legal hold of 1 object"); !strings.Contains(p.Body, disabledRestore) {
 		t.Error("Restore is enabled although it cannot fit")
 	}
 	s.Post(address, "confirm", "docs").Expect(403, "nothing was changed")
@@ -74,7 +74,7 @@ func TestRenameIsWholeOrRefused(t *testing.T) {
 	s.put("f/2", "two")
 	s.setQuota(9)
 	rename := s.link(s.Get(s.url("")), "/rename")
-	s.Post(rename, "to", "g").Expect(403, "--quota 12")
+	s.Post(rename, "to", "g").Expect(403, "--quota 12B")
 	s.expect("f/1", "one", "f/2", "two")
 
 	s.setQuota(100)
@@ -90,6 +90,6 @@ func TestRenameIntoAFolder(t *testing.T) {
 	t.Parallel()
 	s := openSite(t, "docs", client.BucketChange{})
 	s.put("inbox/invoice.pdf", "due")
-	s.Post(s.link(s.Get(s.url("", "prefix", "inbox/")), "/rename"), "to", "archive/").Expect(200, "Renamed", "docs / archive /")
+	s.Post(s.link(s.Get(s.url("", "prefix", "inbox/")), "/rename?item=1."), "to", "archive/").Expect(200, "Renamed", "docs / archive /")
 	s.expect("archive/invoice.pdf", "due")
 }

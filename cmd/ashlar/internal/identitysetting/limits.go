@@ -56,7 +56,7 @@ func (f *LimitField) Parse(text string) (uint64, error) {
 	if f.isBandwidth() && !strings.EqualFold(text, "off") {
 		n, ok := bandwidth.Parse(text)
 		if !ok {
-			return 0, fmt.Errorf("a size above 0, as in 50MiB or 400Mbit, or off; not %s", protocol.Quote(text))
+			return 0, fmt.Errorf("a size above 0 with a unit, as in 50MiB or 400Mbit, or off; not %s", protocol.Quote(text))
 		}
 		return uint64(n), nil
 	}

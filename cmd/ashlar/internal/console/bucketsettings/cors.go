@@ -2,7 +2,6 @@ package bucketsettings
 
 import (
 	"encoding/json"
-	"math"
 	"net/http"
 	"slices"
 	"strconv"
@@ -111,13 +110,18 @@ func parseCORSRule(r *web.Request, old s3.CORSRule) (s3.CORSRule, error) {
 		}
 		rule.AllowedOrigin = append(rule.AllowedOrigin, origin)
 	}
+	for _, header := range slices.Concat(rule.AllowedHeader, rule.ExposeHeader) {
+		if err := bucketsetting.CheckCORSWord(header); err != nil {
+			return rule, protocol.Errorf(protocol.InvalidArgument, "the header %w", err)
+		}
+	}
 	if len(rule.AllowedOrigin) == 0 || len(rule.AllowedMethod) == 0 {
 		return rule, protocol.Errorf(protocol.InvalidArgument, "a CORS rule needs at least one origin and one method")
 	}
 	if input := strings.TrimSpace(r.PostFormValue("max-age")); input != "" {
-		seconds, err := strconv.Atoi(input)
-		if err != nil || seconds < 0 || seconds > math.MaxInt32 {
-			return rule, protocol.Errorf(protocol.InvalidArgument, "the cache time must be a number of seconds, such as 3600, not %s", protocol.Quote(input))
+		seconds, err := bucketsetting.ParseMaxAge(input)
+		if err != nil {
+			return rule, protocol.Errorf(protocol.InvalidArgument, "the cache time must be %w", err)
 		}
 		rule.MaxAgeSeconds = &seconds
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/internal/text"
@@ -148,8 +149,8 @@ func fromForm(form url.Values) (rule lifecycle.Rule, err error) {
 		}
 	}
 	if text := form.Get("expire-on"); text != "" {
-		if rule.Date, err = time.Parse(time.DateOnly, text); err != nil || !lifecycle.IsDate(rule.Date) {
-			return rule, protocol.Errorf(protocol.InvalidArgument, "a date must look like 2030-01-31, not %s", protocol.Quote(text))
+		if rule.Date, err = apply.ParseDate(text); err != nil {
+			return rule, protocol.Errorf(protocol.InvalidArgument, "the expiry must be %w", err)
 		}
 	}
 	var errLarger error
