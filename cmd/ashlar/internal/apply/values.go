@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -35,6 +36,23 @@ func ParseKeyTime(input string) (uint64, error) {
 		return 0, fmt.Errorf("a time of at most %s, as in 30d or 12h, not %s", text.Duration(protocol.MaxKeyKeepMs*time.Millisecond), protocol.Quote(input))
 	}
 	return uint64(d.Milliseconds()), nil
+}
+
+// ParseKeyExpiry reads a period, or the time at which it ends, as milliseconds from now. never is 0.
+func ParseKeyExpiry(input string, now time.Time) (ms uint64, err error) {
+	end, err := text.ParseTime(input, now.Location())
+	switch left := end.Sub(now).Milliseconds(); {
+	case strings.EqualFold(input, "never"):
+		return 0, nil
+	case errors.Is(err, text.ErrNotTime):
+		return ParseKeyTime(input)
+	case err != nil:
+		return 0, fmt.Errorf("unambiguous: %w", err)
+	case left <= 0 || left > protocol.MaxKeyKeepMs:
+		return 0, fmt.Errorf("within the next ten years, not %s", text.Time(end))
+	default:
+		return uint64(left), nil
+	}
 }
 
 // ParseGrant parses a permission of an access key: the allowed operations, a colon, and a bucket with an optional

@@ -104,6 +104,12 @@ func (k *Kind) Create(ctx context.Context, c *admin.Client, owner, name string, 
 	return c.PutIdentity(ctx, q)
 }
 
+// ListGrants returns the permissions that values give.
+func (k *Kind) ListGrants(values []Value) []*pb.Grant {
+	q, _ := Edit(&pb.Identity{Kind: k.Kind}, values)
+	return q.GetIdentity().GetGrants()
+}
+
 // FindMissing returns a field that a new identity needs and values lack, or nil.
 func (k *Kind) FindMissing(values []Value) *Field {
 	for _, f := range k.Fields {

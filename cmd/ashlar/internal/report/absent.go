@@ -3,10 +3,15 @@ package report
 import (
 	"context"
 	"fmt"
+	"iter"
+	"slices"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/spell"
+	"github.com/ashlar/ashlar/internal/security/identities"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -14,8 +19,8 @@ import (
 const (
 	// absentTimeout is short, because a command works without the answer.
 	absentTimeout = 2 * time.Second
-	// maxComparedBuckets bounds the search for the bucket that was meant.
-	maxComparedBuckets = 1000
+	// maxComparedNames bounds the search for the bucket or the owner that was meant.
+	maxComparedNames = 1000
 )
 
 // WarnOfAbsentBuckets names the buckets of grants that do not exist. c must have the rights of the person who reads the
@@ -46,7 +51,7 @@ func CheckAbsent(ctx context.Context, c *client.Client, bucket string) (isAbsent
 	}
 	var names []string
 	for other, err := range c.ListBuckets(ctx) {
-		if err != nil || len(names) == maxComparedBuckets {
+		if err != nil || len(names) == maxComparedNames {
 			break
 		}
 		names = append(names, other.Name)
@@ -55,4 +60,35 @@ func CheckAbsent(ctx context.Context, c *client.Client, bucket string) (isAbsent
 		return true, "; did you mean " + near + "?"
 	}
 	return true, ""
+}
+
+// WarnOfNewOwner warns if an owner has no buckets, users or keys yet, and its name is like that of another owner. Call it
+// before the owner gets any. Only operators get the warning.
+func WarnOfNewOwner(ctx context.Context, c *admin.Client, owner string) []string {
+	if owner == "" || owner == protocol.DefaultOwner {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, absentTimeout)
+	defer cancel()
+	if unknown, _ := c.FindUnknownOwners(ctx, []string{owner}); len(unknown) == 0 {
+		return nil
+	}
+	owners := slices.Concat([]string{protocol.DefaultOwner},
+		listOwners(c.OwnerUsage(ctx, "")),
+		listOwners(c.Identities(ctx, &pb.IdentityListRequest{Kind: identities.User, AllOwners: true})))
+	near := spell.Nearest(owner, owners, nil)
+	if near == "" || slices.Contains(owners, owner) {
+		return nil
+	}
+	return []string{fmt.Sprintf("the owner %s is new, and a tenant of its own; did you mean %s?", text.SafeName(owner), text.SafeName(near))}
+}
+
+func listOwners[T interface{ GetOwner() string }](rows iter.Seq2[T, error]) (owners []string) {
+	for row, err := range rows {
+		if err != nil || len(owners) == maxComparedNames {
+			break
+		}
+		owners = append(owners, row.GetOwner())
+	}
+	return owners
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"maps"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -128,6 +129,18 @@ type AuditIdentity struct {
 	ID    string `json:"id"`
 }
 
+// Text names the identity in a few words.
+func (x AuditIdentity) Text() string {
+	if x.Kind != identities.KindName(identities.Limit) {
+		return x.Kind + " " + x.Name + OfOwner(x.Owner)
+	}
+	scope, name := identities.SplitLimit(x.Name)
+	if scope == identities.ScopeOwner {
+		return "limit of the owner " + x.Owner
+	}
+	return "limit of the " + scope + " " + name + OfOwner(x.Owner)
+}
+
 // AuditSetting is a setting that was changed. A setting that is on has the value 1.
 type AuditSetting struct {
 	Name   string `json:"name"`
@@ -192,9 +205,16 @@ func ParseAuditKind(word string) (pb.AuditKind, error) {
 	return 0, protocol.Errorf(protocol.InvalidArgument, "there is no kind %s; the kinds are %s", protocol.Quote(word), strings.Join(AuditKinds(), ", "))
 }
 
-// ParseAuditUntil returns the end of a period. It includes the whole second, so that a row's printed time selects it.
+// dateAlone matches a date without a time of day. It may have a zone.
+var dateAlone = regexp.MustCompile(`^\s*\d{4}-\d\d-\d\d(\s+(?i:utc|gmt|z|[+-][\d:]+))?\s*$`)
+
+// ParseAuditUntil returns the end of a period. A date includes its whole day, and a time its whole second, so that a
+// row's printed time selects it.
 func ParseAuditUntil(input string, now time.Time) (time.Time, error) {
 	until, err := text.ParsePast(input, now)
+	if dateAlone.MatchString(input) {
+		return until.AddDate(0, 0, 1), err
+	}
 	return until.Truncate(time.Second).Add(time.Second), err
 }
 

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -88,7 +90,7 @@ func (r Audit) About(zone *time.Location) string {
 		parts = append(parts, text.SafeName(r.Bucket+"/"+r.Prefix))
 	}
 	if x := r.Identity; x != nil {
-		parts = append(parts, text.SafeName(x.Kind+" "+x.Name+OfOwner(x.Owner)))
+		parts = append(parts, text.SafeName(x.Text()))
 	} else if r.Kind == "sessions-revoked" {
 		parts = append(parts, "all sessions")
 	}
@@ -110,8 +112,9 @@ func (r Audit) About(zone *time.Location) string {
 	for _, s := range r.Settings {
 		parts = append(parts, s.Text())
 	}
-	for _, changed := range r.Changed {
-		parts = append(parts, text.SafeName(changed))
+	changesFirst := !strings.HasPrefix(r.Kind, "key-")
+	if changesFirst {
+		parts = append(parts, r.describeChanges()...)
 	}
 	if slices.ContainsFunc(r.Objects, func(o AuditObject) bool { return o.Bypassed }) {
 		parts = append(parts, "governance bypassed")
@@ -132,6 +135,9 @@ func (r Audit) About(zone *time.Location) string {
 	case r.Key != "":
 		parts = append(parts, "key "+nameKey(r.Key, r.KeyName))
 	}
+	if !changesFirst {
+		parts = append(parts, r.describeChanges()...)
+	}
 	if r.Address != "" {
 		parts = append(parts, "at "+text.SafeName(r.Address))
 	}
@@ -151,6 +157,37 @@ func (r Audit) About(zone *time.Location) string {
 		parts = append(parts, "then "+more+" until "+text.Time(time.UnixMilli(o.UntilUnixMs).In(zone))+", dropped from the log")
 	}
 	return strings.Join(parts, "; ")
+}
+
+// describeChanges returns r.Changed, with a unit for the values that count bytes.
+func (r Audit) describeChanges() (changes []string) {
+	for _, changed := range r.Changed {
+		name, value, _ := strings.Cut(changed, " ")
+		n, err := strconv.ParseInt(value, 10, 64)
+		switch {
+		case err == nil && name == "quota":
+			changed = "quota " + bucketsetting.QuotaText(n)
+		case err == nil && name == "bandwidth":
+			changed = "bandwidth " + bucketsetting.QuotaText(n) + "/s"
+		}
+		changes = append(changes, text.SafeName(changed))
+	}
+	return changes
+}
+
+// PutFirst moves the objects that a filter has asked for to the front, because About names only a few. wanted is a name,
+// or a folder with its slash.
+func (r *Audit) PutFirst(wanted string) {
+	var matching, others []AuditObject
+	for _, o := range r.Objects {
+		isInFolder := strings.HasSuffix(wanted, "/") && strings.HasPrefix(o.Name, wanted)
+		if o.Name == wanted || isInFolder {
+			matching = append(matching, o)
+		} else {
+			others = append(others, o)
+		}
+	}
+	r.Objects = append(matching, others...)
 }
 
 // describeMoment writes a version that stands for a time as that time.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -31,5 +32,17 @@ func TestAuditKindsAreWords(t *testing.T) {
 	}
 	if _, err := ParseAuditKind("nonsense"); err == nil {
 		t.Error("nonsense is a kind")
+	}
+}
+
+func TestUntilADateIncludesItsDay(t *testing.T) {
+	now := time.Date(2027, 1, 5, 12, 0, 0, 0, time.FixedZone("", 3600))
+	for input, want := range map[string]string{
+		"2027-01-05": "2027-01-05T23:00:00Z", "2027-01-04 UTC": "2027-01-05T00:00:00Z", "2027-01-04 -05:00": "2027-01-05T05:00:00Z",
+		"2027-01-05 00:00": "2027-01-04T23:00:01Z", "1d": "2027-01-04T11:00:01Z",
+	} {
+		if until, err := ParseAuditUntil(input, now); err != nil || until.UTC().Format(time.RFC3339) != want {
+			t.Errorf("%q ends at %v: %v", input, until, err)
+		}
 	}
 }

@@ -18,6 +18,8 @@ type Key struct {
 	// A key with a User has that user's rights, which Allow and Policy only limit.
 	User     string `json:"user,omitempty"`
 	Inactive bool   `json:"inactive,omitempty"`
+	// UserDisabled means that the key is refused, because its user is disabled.
+	UserDisabled bool `json:"user_disabled,omitempty"`
 	// SelfMade marks a key that an OIDC user created. Such a key is Paused if the user has not signed in for too long.
 	SelfMade bool `json:"self_made,omitempty"`
 	Paused   bool `json:"paused,omitempty"`
@@ -44,7 +46,7 @@ func KeyOf(k *pb.KeyInfo, secret string) Key {
 		ID: k.GetId(), Name: k.GetName(), CreatedUnixMs: k.GetCreatedUnixMs(), UsedUnixMs: k.GetUsedUnixMs(),
 		EndsUnixMs: k.GetEndsUnixMs(), OldSecretEndsUnixMs: k.GetOldSecretEndsUnixMs(), Ended: k.GetEnded(), Secret: secret,
 		Owner: k.GetOwner(), Policy: k.GetPolicy(), Allow: DescribeGrants(k.GetGrants()), Bindings: bindings,
-		User: k.GetUser(), Inactive: k.GetInactive(), SelfMade: k.GetSelfMade(), Paused: k.GetPaused(),
+		User: k.GetUser(), Inactive: k.GetInactive(), SelfMade: k.GetSelfMade(), Paused: k.GetPaused(), UserDisabled: k.GetUserDisabled(),
 	}
 }
 

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -73,7 +74,7 @@ func AuditCommand(a *app.App) *cobra.Command {
 	cmd.Flags().StringVar(&f.object, "object", "", "only rows about this object, `BUCKET/KEY`, this folder, BUCKET/FOLDER/, or this bucket")
 	cmd.Flags().StringSliceVar(&f.kinds, "kind", nil, "only rows of these `kinds`")
 	cmd.Flags().StringVar(&f.since, "since", "", "only rows from this `time` on: a date, an age such as 12h, or a version")
-	cmd.Flags().StringVar(&f.until, "until", "", "only rows up to this `time`: a date, or an age")
+	cmd.Flags().StringVar(&f.until, "until", "", "only rows up to this `time`: a date, which includes its day, or an age")
 	cmd.Flags().StringVar(&f.who, "who", "", "only rows by or about this key, user or role, by its `name` or id, or from this IP address")
 	return cmd
 }
@@ -148,6 +149,7 @@ func printAudit(cmd *cobra.Command, a *app.App, c *client.Client, filter client.
 			}
 			continue
 		}
+		r.PutFirst(cmp.Or(filter.Name, filter.Prefix))
 		if rows == nil {
 			rows = newAuditTable(a.Screen)
 		}

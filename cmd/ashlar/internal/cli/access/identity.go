@@ -137,7 +137,8 @@ func (k identityCommands) createCommand() *cobra.Command {
 		if f := k.FindMissing(values); f != nil {
 			return protocol.Errorf(protocol.InvalidArgument, "a %s needs its %s; give it with --%s", k.Name(), f.Label, f.Flag())
 		}
-		return withGrants(cmd, k.a, k.listGrants(values), func(ctx context.Context, c *admin.Client) error {
+		return withGrants(cmd, k.a, k.ListGrants(values), func(ctx context.Context, c *admin.Client) error {
+			cmdutil.PrintWarnings(k.a, report.WarnOfNewOwner(ctx, c, owner))
 			resp, err := k.Create(ctx, c, owner, args[0], values)
 			if protocol.KindOf(err) == protocol.PreconditionFailed {
 				return app.WithHint(err, fmt.Sprintf("`ashlar %s set` changes one that exists", k.Name()))
@@ -148,12 +149,6 @@ func (k identityCommands) createCommand() *cobra.Command {
 			return k.print(ctx, shownIdentity{Identity: report.IdentityOf(resp.GetIdentity())}, resp.GetIdentity())
 		})
 	})
-}
-
-// listGrants returns the permissions that values give.
-func (k identityCommands) listGrants(values []identitysetting.Value) []*pb.Grant {
-	q, _ := identitysetting.Edit(&pb.Identity{Kind: k.Kind.Kind}, values)
-	return q.GetIdentity().GetGrants()
 }
 
 func (k identityCommands) setCommand() *cobra.Command {
@@ -185,7 +180,7 @@ func (k identityCommands) setCommand() *cobra.Command {
 		if len(values) == 0 {
 			return protocol.Errorf(protocol.InvalidArgument, "nothing to change; `ashlar help %s set` lists the settings", k.Name())
 		}
-		return withGrants(cmd, k.a, k.listGrants(values), func(ctx context.Context, c *admin.Client) (err error) {
+		return withGrants(cmd, k.a, k.ListGrants(values), func(ctx context.Context, c *admin.Client) (err error) {
 			var resp *pb.IdentityPutAnswer
 			var shown shownIdentity
 			for range maxSetTries {

@@ -72,6 +72,7 @@ func keyCreateCommand(a *app.App) *cobra.Command {
 			}
 			q := &pb.KeyCreateRequest{Name: r.Name, Grants: r.Grants, KeepMs: r.KeepMs, Owner: r.GetOwner(), Policy: r.GetPolicy(), User: r.GetUser()}
 			return withGrants(cmd, a, q.Grants, func(ctx context.Context, c *admin.Client) error {
+				cmdutil.PrintWarnings(a, report.WarnOfNewOwner(ctx, c, q.Owner))
 				return showSecret(a, save, cmdutil.FindS3URL(ctx, a), func() (*pb.KeyInfo, string, error) {
 					resp, err := c.CreateKey(ctx, q)
 					return resp.GetKey(), resp.GetSecret(), err
@@ -114,7 +115,6 @@ type keyRights struct {
 func (r *keyRights) bind(cmd *cobra.Command) {
 	r.bindChangeable(cmd)
 	cmd.Flags().StringVar(&r.user, "user", "", "the key belongs to the user with this `name`, and has its rights")
-	cmd.Flags().StringVar(&r.expires, "expires", "", "the key expires after or at this `time`, as in 30d or 2030-01-31 (default: never)")
 }
 
 func (r *keyRights) bindChangeable(cmd *cobra.Command) {
@@ -123,6 +123,7 @@ func (r *keyRights) bindChangeable(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&r.owner, "owner", "", "`name` of the owner of the key, and of the buckets that it creates")
 	cmd.Flags().Var(&r.policies, "policy", "`file` with a policy of the key, or none; may be repeated")
 	config.AllowRepeats(cmd, "policy")
+	cmd.Flags().StringVar(&r.expires, "expires", "", "the key expires after or at this `time`, as in 30d or 2030-01-31, or never")
 }
 
 // parseNew parses the flags for a new access key, and fails if they give it no permissions.
@@ -161,23 +162,13 @@ func (r *keyRights) parse(a *app.App, cmd *cobra.Command) (q *pb.KeyImportReques
 			return nil, err
 		}
 	}
-	q.KeepMs, err = parseExpiry(r.expires, time.Now())
-	return q, err
-}
-
-// parseExpiry reads a period, or the time at which it ends, as milliseconds from now.
-func parseExpiry(input string, now time.Time) (ms uint64, err error) {
-	end, err := text.ParseTime(input, now.Location())
-	switch left := end.Sub(now).Milliseconds(); {
-	case errors.Is(err, text.ErrNotTime):
-		return parseKeyTime("--expires", input)
-	case err != nil:
-		return 0, protocol.Errorf(protocol.InvalidArgument, "--expires: %w", err)
-	case left <= 0 || left > protocol.MaxKeyKeepMs:
-		return 0, protocol.Errorf(protocol.InvalidArgument, "--expires must be within the next ten years, not %s", text.Time(end))
-	default:
-		return uint64(left), nil
+	if r.expires == "" {
+		return q, nil
 	}
+	if q.KeepMs, err = apply.ParseKeyExpiry(r.expires, time.Now()); err != nil {
+		return nil, protocol.Errorf(protocol.InvalidArgument, "--expires must be %w", err)
+	}
+	return q, nil
 }
 
 // parseKeyTime reads a duration; an empty text is 0.
@@ -313,7 +304,8 @@ func keyRotateCommand(a *app.App) *cobra.Command {
 		Use: "rotate ID|NAME", Short: "Give a key a new secret", Args: cobra.ExactArgs(1),
 		Long: "rotate gives a key a new secret and shows it once. The old secret expires at once, and so do the join tokens\n" +
 			"that were made with the key. With --keep-old, the old secret stays valid for a while, so that you can\n" +
-			"change one program after the other. Then the join tokens stay too.",
+			"change one program after the other. Then the join tokens stay too.\n\n" +
+			"A key has at most two secrets, so a rotation ends any secret that an earlier one has kept.",
 		Example: "  ashlar key rotate ASHKAEBAGBAFAYDQQCIK --keep-old 1d",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			keepMs, err := parseKeyTime("--keep-old", keep)
@@ -325,7 +317,7 @@ func keyRotateCommand(a *app.App) *cobra.Command {
 					cmdutil.WarnOfKeysNamed(ctx, a, c, id, false)
 				}
 				return showSecret(a, save, "", func() (*pb.KeyInfo, string, error) {
-					resp, err := c.RotateKey(ctx, id, time.Duration(keepMs)*time.Millisecond)
+					resp, err := rotateKey(ctx, a, c, id, time.Duration(keepMs)*time.Millisecond)
 					return resp.GetKey(), resp.GetSecret(), err
 				})
 			})
@@ -334,6 +326,20 @@ func keyRotateCommand(a *app.App) *cobra.Command {
 	cmd.Flags().StringVar(&keep, "keep-old", "", "accept the old secret for this `time`, as in 1d")
 	bindSave(cmd, &save)
 	return cmd
+}
+
+// rotateKey says so if the rotation has ended a secret early that an earlier one had kept.
+func rotateKey(ctx context.Context, a *app.App, c *admin.Client, id string, keepOld time.Duration) (*pb.KeyRotateAnswer, error) {
+	before, err := c.Key(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := c.RotateKey(ctx, id, keepOld)
+	if ends := before.GetOldSecretEndsUnixMs(); err == nil && ends > 0 {
+		a.Screen.Notef("ashlar: warning: the secret from before the previous rotation has expired now, and not at %s. "+
+			"If programs still need it, `ashlar key import --replace` makes it the key's secret again", dateText(ends))
+	}
+	return resp, err
 }
 
 func keyRevokeCommand(a *app.App) *cobra.Command {
@@ -414,6 +420,8 @@ func keyState(k report.Key) string {
 	switch {
 	case k.Inactive:
 		return " (inactive)"
+	case k.UserDisabled:
+		return " (its user is disabled)"
 	case k.Paused:
 		return " (paused until the next sign-in)"
 	}

@@ -18,11 +18,13 @@ func keySetCommand(a *app.App) *cobra.Command {
 	var inactive bool
 	var rebind []string
 	cmd := &cobra.Command{
-		Use: "set ID|NAME", Short: "Change what a key may do", Args: cobra.ExactArgs(1),
-		Long: "set changes what you give and keeps the rest, also the secret. --allow replaces all grants of the key.\n\n" +
+		Use: "set ID|NAME", Short: "Change what a key may do, or when it expires", Args: cobra.ExactArgs(1),
+		Long: "set changes what you give and keeps the rest, also the secret. --allow replaces all grants of the key.\n" +
+			"--expires counts from now, and also makes an expired key valid again.\n\n" +
 			"The change takes effect at once. If the key may lose a right by it, or gets another owner, its running\n" +
 			"prefix jobs are canceled.",
-		Example: "  ashlar key set ASHKAEBAGBAFAYDQQCIK --policy app.json\n  ashlar key set app --allow all,configure:photos --policy none",
+		Example: "  ashlar key set ASHKAEBAGBAFAYDQQCIK --policy app.json\n  ashlar key set app --allow all,configure:photos --policy none\n" +
+			"  ashlar key set backup --expires 90d",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			q, err := rights.parse(a, cmd)
 			if err != nil {
@@ -33,9 +35,10 @@ func keySetCommand(a *app.App) *cobra.Command {
 				q.Inactive = &inactive
 			}
 			q.Rebind = rebind
-			keepsRest := q.KeepName && q.KeepGrants && q.Owner == nil && q.Policy == nil && len(rebind) == 0
+			q.Replace = rights.expires != "" // Without a secret, this replaces only the expiry.
+			keepsRest := q.KeepName && q.KeepGrants && q.Owner == nil && q.Policy == nil && len(rebind) == 0 && !q.Replace
 			if keepsRest && q.Inactive == nil {
-				return protocol.Errorf(protocol.InvalidArgument, "nothing to change; give one of --allow, --name, --owner, --policy, --inactive, --rebind")
+				return protocol.Errorf(protocol.InvalidArgument, "nothing to change; give one of --allow, --name, --owner, --policy, --expires, --inactive, --rebind")
 			}
 			return withGrants(cmd, a, q.Grants, func(ctx context.Context, c *admin.Client) error {
 				if q.Id, err = findKeyID(ctx, a, c, args[0]); err != nil {
@@ -52,6 +55,7 @@ func keySetCommand(a *app.App) *cobra.Command {
 					}
 					return printKey(a, report.KeyOf(key, ""))
 				}
+				cmdutil.PrintWarnings(a, report.WarnOfNewOwner(ctx, c, q.GetOwner()))
 				resp, err := c.ImportKey(ctx, q)
 				if err != nil {
 					return err

@@ -31,9 +31,9 @@ func ShareCommand(a *app.App) *cobra.Command {
 			"without a key, for example with curl or a browser. The URL leads to an S3 gateway, which must run\n" +
 			"as long as the URL is used.\n\n" +
 			"share signs the URL with the key in --use-key, or with the one that S3 clients use: AWS_ACCESS_KEY_ID\n" +
-			"and AWS_SECRET_ACCESS_KEY. It trusts the CAs in the file AWS_CA_BUNDLE. The only way to\n" +
-			"invalidate a URL early is to revoke or rotate that key. With temporary credentials (AWS_SESSION_TOKEN),\n" +
-			"the URL also expires with their STS session.",
+			"and AWS_SECRET_ACCESS_KEY. It trusts the CAs in the file AWS_CA_BUNDLE. To invalidate a URL early,\n" +
+			"rename the object. Revoking or rotating the key does that too, but stops all programs that use it. With\n" +
+			"temporary credentials (AWS_SESSION_TOKEN), the URL also expires with their STS session.",
 		Example: "  ashlar share docs/report.pdf\n  ashlar share docs/report.pdf --for 7d --gateway https://s3.example.com --use-key app.key",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
