@@ -257,7 +257,7 @@ kubernetes: ## the chart under a real kubelet: lost nodes, volumes and quorums, 
 	clients=$$(.ci/tools full) && ASHLAR_S3_CLIENTS=$$clients $(RELEASE) -timeout 2h ./integration/kubernetes
 
 browser: ## the console and a website in headless Chromium; with ASHLAR_TIER=full also 200 MB, a drain and a restore of 100,000 objects
-	tools=$$(.ci/tools browser) && $(GO) test $(TAGS) -count=1 -v -timeout 20m -run "TestStory|TestWebsite|TestAttack|TestMovingBucket|TestLargeRestore" ./integration/browser -tools "$$tools"
+	tools=$$(.ci/tools browser) && $(GO) test $(TAGS) -count=1 -v -timeout 20m -run "TestStory|TestWebsite|TestAttack|TestMovingBucket|TestLargeRestore|TestSlips|TestShareBehindAProxy" ./integration/browser -tools "$$tools"
 
 sign-in: ## Chromium signs in at a real Keycloak (Maven, Java)
 	tools=$$(.ci/tools browser) && keycloak=$$(.ci/tools keycloak) && $(RELEASE) -run TestKeycloak ./integration/browser -tools "$$tools" -keycloak "$$keycloak"

@@ -41,7 +41,7 @@ func TestAudit(t *testing.T) {
 	}
 	op.Get("/audit?bucket=docs&name=b").Expect(200, "docs/b").ExpectNo("<script>a")
 	op.Get("/audit?kind=key-created").Expect(200, key.ID, other.ID).ExpectNo("busy")
-	op.Get("/audit?key="+key.ID).Expect(200, "key-created key "+key.ID, "bucket-created made", "from 127.0.0.1 via").ExpectNo(other.ID, "busy")
+	op.Get("/audit?key="+key.ID).Expect(200, "key-created key "+key.ID+" (test); allow all:made", "bucket-created made", "from 127.0.0.1 via").ExpectNo(other.ID, "busy")
 	op.Get("/audit?hash="+strings.Repeat("1", 64)).Expect(200, "No such rows")
 	for query, text := range map[string]string{"name=b": "bucket of the object", "kind=x": "no kind", "after=1": "not a position", "since=2999-01-01": "future"} {
 		op.Get("/audit?"+query).Expect(200, text, "Filter")
@@ -98,4 +98,21 @@ func TestAuditNamesTheBrowser(t *testing.T) {
 			"Content-Type", "application/x-www-form-urlencoded", "X-Forwarded-For", "192.0.2.7").Expect(200)
 		op.Get("/audit?who=192.0.2.7").Expect(200, "bucket-created "+bucket, "from 192.0.2.7 via 127.0.0.1")
 	}
+}
+
+func TestAuditOfABatchWithoutHistory(t *testing.T) {
+	t.Parallel()
+	s := openSite(t, "docs", client.BucketChange{})
+	var names []string
+	for i := range 30 {
+		names = append(names, s.put(fmt.Sprint("n", 10+i), "text").Name)
+	}
+	_, err := s.Client.DeleteBatch(t.Context(), "docs", names)
+	must(t, err)
+	s.Get("/audit?bucket=docs&name=n26").Expect(200, "delete docs/n26 of", "and 27 more").ExpectNo("just before this")
+	s.Get("/audit?bucket=docs&until="+time.Now().UTC().Format(time.DateOnly)).Expect(200, "docs/n10")
+
+	_, err = s.Client.SetBucket(t.Context(), "docs", withHistory)
+	must(t, err)
+	s.Get("/audit?bucket=docs").Expect(200, "docs/n10").ExpectNo("just before this")
 }

@@ -311,3 +311,24 @@ func TestAPolicyLeadsToItsFolder(t *testing.T) {
 	key := s.as("all:docs/inbox/")
 	key.Get(key.link(key.Get(s.url("")).Expect(200, "inbox/"), "prefix=shared")).Expect(200, "plan")
 }
+
+func TestSearchFindsFoldersAndSurvivesADeletion(t *testing.T) {
+	t.Parallel()
+	s := openSite(t, "docs", client.BucketChange{})
+	for _, name := range []string{"video/raw/a.mp4", "video/raw/b.mp4", "video/cut/c.mp4"} {
+		s.put(name, "text")
+	}
+	search := find(t, s.Get(s.url("", "q", "raw")), `href="([^"]*)">Search all folders`)
+	found := s.Get(search).Expect(200, "video/raw/a.mp4").ExpectNo("c.mp4")
+	s.Get(s.url("", "prefix", "video/", "name", "video")).Expect(200, "Nothing found")
+	s.Post(s.link(found, "/delete?")).Expect(200, "Deleted", "video/raw/b.mp4").ExpectNo("raw/a.mp4")
+}
+
+func TestShareAdvisesToRevokeOnlyItsOwnKey(t *testing.T) {
+	t.Parallel()
+	s := openSite(t, "docs", client.BucketChange{})
+	s.put("a", "text")
+	share := s.url("/object/share", "name", "a")
+	s.Post(share, "for", "1h").Expect(200, "revoke the key")
+	s.as("all:*").Post(share, "for", "1h").Expect(200, "rename the object").ExpectNo("revoke")
+}

@@ -35,7 +35,7 @@ func (s *site) expectZip(p *consoletest.Page, filename string, pairs ...string) 
 		must(s.t, err)
 		found = append(found, f.Name, string(content))
 	}
-	if header := p.Header.Get("Content-Disposition"); !slices.Equal(found, pairs) || header != "attachment; filename="+filename {
+	if header := p.Header.Get("Content-Disposition"); !slices.Equal(found, pairs) || header != "attachment; filename*=UTF-8''"+filename {
 		s.t.Fatalf("%s has %.80q, not %.80q", header, found, pairs)
 	}
 }

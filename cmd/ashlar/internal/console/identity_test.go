@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
@@ -125,4 +126,39 @@ func TestIdentities(t *testing.T) {
 	first := op.Get("/users").Expect(200, "u000", "u099", "Next page").ExpectNo("u100")
 	op.Get(find(t, first, `href="([^"]*)" rel="next"`)).Expect(200, "u100").ExpectNo("u099", "Next page")
 	op.Get("/users?q=u100").Expect(200, "u100 ashlar").ExpectNo("Next page")
+}
+
+func TestMistypedBucketsAndOwners(t *testing.T) {
+	t.Parallel()
+	s := openSite(t, "photos", client.BucketChange{})
+	alertOf := func(p *consoletest.Page) string { return find(t, p.Expect(200), `data-alert="(.*?)"`) }
+	for _, c := range []struct{ name, owner, allow, want string }{
+		{"ann", "finance", "all:photos", ""},
+		{"bob", "finance", "all:photos", ""},
+		{"cid", "ashlar", "all:phtos", "did you mean photos?"},
+		{"dan", "ashlr", "", "did you mean ashlar?"},
+		{"eve", "fniance", "", "did you mean finance?"},
+	} {
+		alert := alertOf(s.Post("/users", "name", c.name, "owner", c.owner, "allow", c.allow))
+		if !strings.HasSuffix(alert, c.want) || c.want == "" && alert != "" {
+			t.Errorf("%+v: %q", c, alert)
+		}
+	}
+	if alert := alertOf(edit(s.Browser, s.Get("/users/view?owner=ashlar&name=cid"), "allow", "read:potos")); !strings.Contains(alert, "did you mean photos?") {
+		t.Errorf("after an edit: %q", alert)
+	}
+	s.Post("/keys", "access", "custom", "allow", "all:*", "owner", "ashlra").Expect(200, "did you mean ashlar?")
+}
+
+func TestTheKeyOfAUser(t *testing.T) {
+	t.Parallel()
+	c := consoletest.Start(t)
+	op := c.SignInOperator()
+	ann := op.Post("/users", "name", "ann", "owner", "ashlar", "allow", "all:docs").Expect(200)
+	key := c.CreateKeyAs(&pb.KeyCreateRequest{User: "ann"})
+	c.SignIn(key).Await("/buckets", `<span class="person"><bdi class="name">ann</bdi>`)
+	op.Get("/keys").Expect(200, key.ID).ExpectNo("disabled")
+	edit(op, ann, "disabled", "true").Expect(200)
+	op.Get("/keys").Expect(200, key.ID+" user disabled")
+	op.Get("/keys/view?id="+key.ID).Expect(200, "because its user is disabled")
 }

@@ -111,7 +111,7 @@ func TestKeys(t *testing.T) {
 	second := copyKey(t, op.Post(address("rotate"), "keep-old", "1d"))
 	op.Get(address("view")).Expect(200, "is still valid")
 	expectSignIn(t, key, 200)
-	third := copyKey(t, op.Post(address("rotate")))
+	third := copyKey(t, op.Post(address("rotate"), "ends-older", "on"))
 	expectSignIn(t, second, 403)
 	expectSignIn(t, third, 200)
 	op.Post(address("revoke")).Expect(200, "Revoked the key app", "No keys yet")
@@ -178,4 +178,28 @@ func TestKeys(t *testing.T) {
 			t.Errorf("the key %s is listed %d times", k.GetId(), n)
 		}
 	}
+}
+
+func TestASecondRotationNamesTheSecretThatItEnds(t *testing.T) {
+	t.Parallel()
+	c := consoletest.Start(t)
+	op, first := c.SignInOperator(), c.CreateKey("all:docs")
+	view, rotate := "/keys/view?id="+first.ID, "/keys/rotate?id="+first.ID
+	op.Get(view).Expect(200).ExpectNo("ends-older")
+	op.Post(rotate, "keep-old", "7d").Expect(200, "The old secret expires in 7 days")
+	op.Post(rotate, "keep-old", "7d").Expect(409, "would end the older one")
+	c.SignIn(first)
+	op.Get(view).Expect(200, "End the secret from before the last rotation now")
+	op.Post(rotate, "keep-old", "7d", "ends-older", "on").Expect(200)
+}
+
+func TestEditChangesTheExpiry(t *testing.T) {
+	t.Parallel()
+	c := consoletest.Start(t)
+	op, key := c.SignInOperator(), c.CreateKeyAs(&pb.KeyCreateRequest{Name: "app", KeepMs: 1}, "all:docs")
+	view := "/keys/view?id=" + key.ID
+	edit(op, op.Await(view, "This key has expired"), "expires", "7d").Expect(200, "Expires in 7 days")
+	c.SignIn(key)
+	edit(op, op.Get(view), "name", "renamed").Expect(200, "Saved the key renamed", "Expires in 7 days")
+	edit(op, op.Get(view), "expires", "never").Expect(200, "Expires never")
 }

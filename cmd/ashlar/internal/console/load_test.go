@@ -75,7 +75,15 @@ func TestLimits(t *testing.T) {
 	const user = "/load/limit?scope=user&name=ann&owner=acme"
 	operator.Get(user).Expect(200, "There is no such user yet", "exempt are console pages").ExpectNo("Size quota")
 	operator.Post(user, "bandwidth", "2MiB/s").Expect(200, "user ann of acme off 2 MiB/s")
-	operator.Post("/load/limit?scope=key&name="+key.ID, "requests", "50").Expect(200, "key "+key.ID+" 50/s off", "acme")
+	operator.Post("/load/limit?scope=key&name="+key.ID, "requests", "50").Expect(200, "key "+key.ID+" (test) 50/s off", "acme")
 	operator.Post(user, "bandwidth", "off").Expect(200, key.ID).ExpectNo("acme")
 	operator.Post("/load/limit?scope=owner&name=+", "requests", "1").Expect(400, "needs the name")
+	operator.Post(owner, "quota", "500").Expect(400, "with a unit")
+
+	operator.Post("/load/limit?scope=key&name=test", "requests", "70").Expect(200, "key "+key.ID+" (test) 70/s").ExpectNo("50/s")
+	operator.Post("/load/limit?scope=key&name=tset", "requests", "70").Expect(404, "No key has this id or name")
+	operator.Post("/keys/revoke?id=" + key.ID).Expect(200)
+	operator.Get("/load/rates").Expect(200, key.ID+" no such key")
+	operator.Post("/load/limit?scope=key&name="+key.ID, "shown-requests", "70").Expect(200, "No rate limits yet")
+	operator.Get("/audit").Expect(200, "limit of the owner ashlar; quota 3 B", "limit of the user ann of acme; bandwidth 2 MiB/s")
 }

@@ -74,6 +74,13 @@ func TestOverviewWithoutAQuorum(t *testing.T) {
 	})
 	p.Expect(200, "needs immediate attention", "Only the leader knows")
 	t.Log(p.Text())
+	for _, page := range []string{"/keys", "/users", "/load", "/load/rates", "/audit", "/buckets"} {
+		shown := operator.Get(page).Expect(200, "here is no leader")
+		if !strings.Contains(shown.Body, "The page "+page+" needs a quorum") {
+			t.Errorf("%s: %s", page, shown.Body)
+		}
+	}
+	operator.Get("/cluster").Expect(200, "The leader did not respond in time")
 }
 
 func TestOverviewShowsTheServersDiagnosis(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -236,6 +237,23 @@ func TestSignIn(t *testing.T) {
 		}
 	})
 
+	run("a pasted secret may have spaces around it", func(t *testing.T, b *consoletest.Browser) {
+		key := c.CreateKey("all:docs")
+		b.Post("/signin", "id", key.ID, "secret", " "+key.SecretText()+" \t").Expect(200, "Buckets")
+	})
+
+	run("a restart is not blamed on the key", func(t *testing.T, b *consoletest.Browser) {
+		key := c.CreateKey("all:docs")
+		b.Post("/signin", "id", key.ID, "secret", key.SecretText()).Expect(200)
+		b.Get("/signin?ended=1").Expect(200, "key may have expired").ExpectNo("restarted")
+		address, err := url.Parse(c.URL)
+		must(t, err)
+		next := c.Serve(c.Config)
+		next.Header.Set("Host", address.Host)
+		next.Header.Set("Cookie", b.HTTP.Jar.Cookies(address)[0].String())
+		next.Get("/signin?ended=1").Expect(200, "the console has restarted").ExpectNo("key may have expired")
+	})
+
 	run("failures are limited, and do not tell which ids exist", func(t *testing.T, b *consoletest.Browser) {
 		key, other := c.CreateKey("admin"), c.CreateKey("admin")
 		for i := range web.MaxFailures {
@@ -246,6 +264,10 @@ func TestSignIn(t *testing.T) {
 			t.Errorf("after the limit: %d %s", p.Status, p.Text())
 		}
 		c.SignInOperator()
+		b.Post("/signin", "link", key.Text()).Expect(429)
+		link, err := web.CreateLink(t.Context(), c.Client, c.URL)
+		must(t, err)
+		b.Post("/signin", "link", consoletest.TokenOf(link), "next", "/keys").Expect(200, "Create key")
 		c.Advance(web.FailureWindow)
 		c.SignIn(key)
 	})

@@ -1,7 +1,9 @@
 package audit
 
 import (
+	"cmp"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,17 +26,46 @@ func linkToBefore(row *pb.AuditRow) string {
 	if row.GetBucket() == protocol.BackupBucket || row.GetBucket() == protocol.GatewayBucket {
 		return ""
 	}
-	// Each object of a batch has a version of its own, and the row has the last one.
-	before, name := pbversion.From(row.GetVersion()), row.GetPrefix()
+	name := row.GetPrefix()
 	if objects := row.GetObjects(); len(objects) > 0 {
 		name = objects[0].GetName()
-		if first := pbversion.From(objects[0].GetEnded()); !first.IsZero() {
-			before = first
-		}
+	}
+	return web.URL("/audit/before", "bucket", row.GetBucket(), "prefix", name[:strings.LastIndexByte(name, '/')+1],
+		"version", versionBefore(row).String(), "time", time.UnixMilli(row.GetAtUnixMs()).UTC().Format(time.RFC3339))
+}
+
+func versionBefore(row *pb.AuditRow) protocol.Version {
+	before := pbversion.From(row.GetVersion())
+	// Each object of a batch has a version of its own, and the row has the last one.
+	if objects := row.GetObjects(); len(objects) > 0 {
+		before = cmp.Or(pbversion.From(objects[0].GetEnded()), before)
 	}
 	before.Counter--
-	return web.URL("/audit/before", "bucket", row.GetBucket(), "prefix", name[:strings.LastIndexByte(name, '/')+1],
-		"version", before.String(), "time", time.UnixMilli(row.GetAtUnixMs()).UTC().Format(time.RFC3339))
+	return before
+}
+
+// pasts remembers for one page how far back each bucket can be read.
+type pasts map[string]client.Past
+
+// linkIfKept is linkToBefore, but returns "" if the bucket no longer has that state.
+func (p pasts) linkIfKept(r *web.Request, row *pb.AuditRow) string {
+	link := linkToBefore(row)
+	if link == "" {
+		return ""
+	}
+	past, isKnown := p[row.GetBucket()]
+	if !isKnown {
+		past, _ = r.Client.Past(r.Context(), row.GetBucket()) // The row is of use without its link.
+		p[row.GetBucket()] = past
+	}
+	before := versionBefore(row)
+	inTrash := !past.Horizon.IsZero() && !before.Less(past.Horizon)
+	inVersions := !past.VersionsSince.IsZero() && row.GetAtUnixMs() >= past.VersionsSince.UnixMilli()
+	inSnapshot := slices.ContainsFunc(past.Snapshots, func(s client.Snapshot) bool { return s.At == before })
+	if inTrash || inVersions || inSnapshot {
+		return link
+	}
+	return ""
 }
 
 // showBefore prefers the log version, which is exact. A bucket that has only object versions can be read only by time,

@@ -7,6 +7,7 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -73,11 +74,17 @@ func sendContent(r *web.Request) error {
 	h := r.W.Header()
 	r.Sandbox()
 	h.Set("Content-Type", mediaOf(o).Type)
-	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": baseOf(o.Name)}))
+	h.Set("Content-Disposition", formatAttachment(baseOf(o.Name)))
 	// The ETag keeps a browser that resumes a download from mixing two versions.
 	h.Set("Etag", `"`+o.Version.String()+`"`)
 	http.ServeContent(r.W, r.Request, "", time.Time{}, content)
 	return nil
+}
+
+// formatAttachment returns the Content-Disposition of a download. It always uses the extended parameter of RFC 8187,
+// because browsers decode percent signs and encoded words in the plain one.
+func formatAttachment(filename string) string {
+	return "attachment; filename*=UTF-8''" + strings.ReplaceAll(url.QueryEscape(filename), "+", "%20")
 }
 
 // preview is what an object's page shows of the content.

@@ -57,9 +57,9 @@ func deleteSelection(r *web.Request) error {
 		what = toastName(cmp.Or(s.Items[0].Name, s.Bucket+"/"))
 	}
 	if !awaitJobs(r, jobs...) {
-		return r.Done(s.URL("", "prefix", s.Prefix), "Began to delete "+what)
+		return r.Done(s.Back(), "Began to delete "+what)
 	}
-	return r.Done(s.URL("", "prefix", s.Prefix), "Deleted "+what)
+	return r.Done(s.Back(), "Deleted "+what)
 }
 
 // deleteObjects treats a missing object as deleted, so that resubmitting the form is idempotent.

@@ -60,11 +60,28 @@ func (row objectRow) Icon() string {
 // Everything returns the form value that selects the page's whole folder.
 func (v objectsView) Everything() string { return item{Name: v.Prefix, IsFolder: true}.encode() }
 
-// Pattern matches the names that contain the query.
-func (v objectsView) Pattern() string { return containing(v.Query) }
+// Pattern is the value of the filter Name that finds the names which contain the query.
+func (v objectsView) Pattern() string {
+	if hasWildcard(v.Query) {
+		return containing(v.Query)
+	}
+	return v.Query
+}
 
+func hasWildcard(text string) bool { return strings.ContainsAny(text, "*?") }
+
+// containing returns the pattern for names that contain text, also in a folder below the one that is searched.
 func containing(text string) string {
-	return "*" + strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`).Replace(text) + "*"
+	return "**" + strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`).Replace(text) + "**"
+}
+
+// Filter encodes the search and the order of the page, so that a form can return to them (selection.Back).
+func (v objectsView) Filter() string {
+	pairs := []string{"q", v.Query, "sort", v.Sort}
+	for name, text := range v.Conditions {
+		pairs = append(pairs, name, text)
+	}
+	return strings.TrimPrefix(web.URL("", pairs...), "?")
 }
 
 func listObjects(r *web.Request) error {
@@ -175,7 +192,7 @@ func parseConditions(form url.Values) (q client.Query, err error) {
 			if text == "" {
 				continue
 			}
-			if condition == "name" && !strings.ContainsAny(text, "*?") {
+			if condition == "name" && !hasWildcard(text) {
 				text = containing(text)
 			}
 			if err := query.AddCondition(&q, condition, text, now); err != nil {

@@ -46,10 +46,20 @@ func parseItem(text string) (it item, err error) {
 // selection has the rows that a user wants to delete or download.
 type selection struct {
 	place
-	// Prefix is the folder of the page.
-	Prefix     string
-	Items      []item
-	HasFolders bool
+	// Prefix is the folder of the page, and Filter its objectsView.Filter.
+	Prefix, Filter string
+	Items          []item
+	HasFolders     bool
+}
+
+// Back returns the address of the listing in which the rows were selected.
+func (s selection) Back() string {
+	filter, _ := url.ParseQuery(s.Filter) // What is not valid is left out.
+	pairs := []string{"prefix", s.Prefix}
+	for name := range filter {
+		pairs = append(pairs, name, filter.Get(name))
+	}
+	return s.URL("", pairs...)
 }
 
 func readSelection(r *web.Request) (s selection, err error) {
@@ -63,7 +73,7 @@ func readSelection(r *web.Request) (s selection, err error) {
 		}
 		s.Items, s.HasFolders = append(s.Items, it), s.HasFolders || it.IsFolder
 	}
-	s.Prefix = param(r, "prefix")
+	s.Prefix, s.Filter = param(r, "prefix"), param(r, "filter")
 	s.place, err = openPlace(r)
 	return s, err
 }

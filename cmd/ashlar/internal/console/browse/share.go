@@ -19,7 +19,9 @@ import (
 type sharedURL struct {
 	URL   string
 	Until time.Time
-	KeyID string
+	// KeyID is the key that has signed the URL. HasOwnKey is set if that key was made for this URL alone.
+	KeyID     string
+	HasOwnKey bool
 	// Warning says why others may not reach the URL.
 	Warning string
 }
@@ -59,7 +61,7 @@ func share(r *web.Request) error {
 		}
 		return err
 	}
-	v.Shared = &sharedURL{URL: url, Until: time.Now().Add(valid), KeyID: key.ID, Warning: r.WarnOfEndpoint()}
+	v.Shared = &sharedURL{URL: url, Until: time.Now().Add(valid), KeyID: key.ID, HasOwnKey: key != r.S3.Key, Warning: r.WarnOfEndpoint()}
 	return v.render(r)
 }
 

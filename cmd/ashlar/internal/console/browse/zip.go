@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"mime"
 	"slices"
 	"strings"
 	"sync"
@@ -66,7 +65,7 @@ func (all *zips) send(r *web.Request) error {
 	}
 	r.Sandbox()
 	r.W.Header().Set("Content-Type", "application/zip")
-	r.W.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": plan.filename}))
+	r.W.Header().Set("Content-Disposition", formatAttachment(plan.filename))
 	if err = plan.write(r); err != nil && r.IsResponding() {
 		if r.Context().Err() == nil {
 			r.Alert(fmt.Sprintf("the download of %s has failed: %s", protocol.Quote(plan.filename), protocol.AsError(err).Detail))

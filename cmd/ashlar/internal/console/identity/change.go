@@ -72,11 +72,12 @@ func (p pages) create(r *web.Request) error {
 	if err != nil {
 		return err
 	}
+	warnings := report.WarnOfNewOwner(r.Context(), r.Admin, owner)
 	resp, err := p.Create(r.Context(), r.Admin, owner, strings.TrimSpace(r.PostFormValue("name")), values)
 	if err != nil {
 		return err
 	}
-	warn(r, resp.GetWarnings())
+	warn(r, slices.Concat(warnings, resp.GetWarnings(), report.WarnOfAbsentBuckets(r.Context(), r.Client, p.ListGrants(values))))
 	return r.Done(linkTo(resp.GetIdentity()).URL, describeDone("Created", resp.GetIdentity(), values))
 }
 
@@ -94,7 +95,7 @@ func (p pages) edit(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	warn(r, resp.GetWarnings())
+	warn(r, append(resp.GetWarnings(), report.WarnOfAbsentBuckets(r.Context(), r.Client, p.ListGrants(values))...))
 	next := linkTo(resp.GetIdentity()).URL
 	if resp.GetIdentity().GetDisabled() && !x.GetDisabled() {
 		next = offerMadeKeys(r, x, next)

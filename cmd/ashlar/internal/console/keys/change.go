@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -42,11 +43,12 @@ func createKey(r *web.Request) (err error) {
 	if q.KeepMs, err = readTime(r, "expires"); err != nil {
 		return err
 	}
+	warnings := report.WarnOfNewOwner(r.Context(), r.Admin, q.Owner)
 	made, err := r.Admin.CreateKey(r.Context(), q)
 	if err != nil {
 		return err
 	}
-	return showSecret(r, made.GetKey(), made.GetSecret())
+	return showSecret(r, made.GetKey(), made.GetSecret(), warnings...)
 }
 
 func editKey(r *web.Request) error {
@@ -68,6 +70,11 @@ func editKey(r *web.Request) error {
 	if policy := readPolicy(r); report.PolicyText(policy) != report.PolicyText(k.Policy) {
 		q.Policy = &policy
 	}
+	if q.KeepMs, err = readTime(r, "expires"); err != nil {
+		return err
+	}
+	q.Replace = r.PostFormValue("expires") != "" // Without a secret, this replaces only the expiry.
+	warnings := report.WarnOfNewOwner(r.Context(), r.Admin, *q.Owner)
 	resp, err := r.Admin.ImportKey(r.Context(), q)
 	if err != nil {
 		return err
@@ -77,7 +84,7 @@ func editKey(r *web.Request) error {
 	if report.LiftsLimit(resp) {
 		toast = "Saved; " + report.LiftedLimit
 	}
-	warnings := append(literal.WarnOfGrants(saved.Allow...), report.WarnOfAbsentBuckets(r.Context(), r.Client, q.Grants)...)
+	warnings = slices.Concat(warnings, literal.WarnOfGrants(saved.Allow...), report.WarnOfAbsentBuckets(r.Context(), r.Client, q.Grants))
 	if len(warnings) > 0 {
 		toast += ". " + web.Sentence(warnings[0])
 	}
@@ -88,6 +95,9 @@ func rotateKey(r *web.Request) error {
 	k, err := readKey(r)
 	if err != nil {
 		return err
+	}
+	if k.OldSecretEndsUnixMs != 0 && r.PostFormValue("ends-older") == "" {
+		return protocol.Errorf(protocol.Changed, "the key has two valid secrets, and a rotation would end the older one at once; reload the page, and confirm that")
 	}
 	keepMs, err := readTime(r, "keep-old")
 	if err != nil {
@@ -119,11 +129,11 @@ func readPolicy(r *web.Request) string {
 	return strings.ReplaceAll(readTrimmed(r, "policy"), "\r\n", "\n")
 }
 
-// readTime parses a form field as a duration in milliseconds. An empty field yields 0.
+// readTime parses a form field as a duration in milliseconds. An empty field and never yield 0.
 func readTime(r *web.Request, field string) (ms uint64, err error) {
 	if text := r.PostFormValue(field); text != "" {
-		if ms, err = apply.ParseKeyTime(text); err != nil {
-			return 0, protocol.Errorf(protocol.InvalidArgument, "%s is %w", field, err)
+		if ms, err = apply.ParseKeyExpiry(text, time.Now()); err != nil {
+			return 0, protocol.Errorf(protocol.InvalidArgument, "%s must be %w", field, err)
 		}
 	}
 	return ms, nil

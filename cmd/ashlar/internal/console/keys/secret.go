@@ -29,8 +29,10 @@ type secretView struct {
 	EndpointWarning string
 }
 
-func showSecret(r *web.Request, info *pb.KeyInfo, secret string) error {
-	return describeSecret(r, info, secret).render(r, web.Link{Text: "Keys", URL: "/keys"})
+func showSecret(r *web.Request, info *pb.KeyInfo, secret string, notes ...string) error {
+	v := describeSecret(r, info, secret)
+	v.Notes = append(v.Notes, notes...)
+	return v.render(r, web.Link{Text: "Keys", URL: "/keys"})
 }
 
 func (v secretView) render(r *web.Request, list web.Link) error {

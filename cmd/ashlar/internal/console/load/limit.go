@@ -8,6 +8,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/identitysetting"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -38,12 +39,24 @@ func readSubject(r *web.Request) (s subject, ref *pb.IdentityRef, err error) {
 		ref = identities.UserLimit(strings.TrimSpace(r.FormValue("owner")), s.Name)
 		s.Owner = ref.GetOwner()
 	case identities.ScopeKey:
+		if s.Name, err = findLimitedKey(r, s.Name); err != nil {
+			return s, nil, err
+		}
 		ref = identities.KeyLimit(s.Name)
 	}
 	if ref == nil || s.Name == "" {
 		return s, nil, protocol.Errorf(protocol.InvalidArgument, "a limit needs the name of an owner or a user, or the ID of a key")
 	}
 	return s, ref, identities.CheckName(ref.GetKind(), ref.GetName())
+}
+
+// findLimitedKey returns the id for an id or a name. A stored limit can still be changed if its key is gone.
+func findLimitedKey(r *web.Request, input string) (string, error) {
+	if _, err := r.Admin.Identity(r.Context(), identities.KeyLimit(input)); err == nil {
+		return input, nil
+	}
+	key, err := report.FindKey(r.Context(), r.Admin, input)
+	return key.GetId(), err
 }
 
 func (s subject) listFields() (fields []*identitysetting.LimitField) {

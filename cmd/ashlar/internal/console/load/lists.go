@@ -6,6 +6,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/internal/security/identities"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -19,6 +20,9 @@ type limitRow struct {
 	// Limit may be nil. Usage is set only in the list of quotas.
 	Limit *pb.Limit
 	Usage *pb.OwnerUsage
+	// KeyName is the name of the limited key, and LacksKey is set if no key has that id.
+	KeyName  string
+	LacksKey bool
 	// cursor orders the rows.
 	cursor string
 }
@@ -43,7 +47,7 @@ func listQuotas(r *web.Request) error {
 			return err
 		}
 		if u.GetOwner() > r.FormValue("after") {
-			rows = append(rows, limitRow{subject{Scope: identities.ScopeOwner, Name: u.GetOwner()}, u.GetLimit(), u, u.GetOwner()})
+			rows = append(rows, limitRow{subject: subject{Scope: identities.ScopeOwner, Name: u.GetOwner()}, Limit: u.GetLimit(), Usage: u, cursor: u.GetOwner()})
 		}
 		if len(rows) > web.PageRows {
 			break
@@ -64,5 +68,14 @@ func listRates(r *web.Request) error {
 		}
 	}
 	slices.SortFunc(rows, func(a, b limitRow) int { return cmp.Compare(a.cursor, b.cursor) })
-	return renderTab(r, "rates.html", "How many requests and bytes a key, a user or an owner gets at each gateway.", takePage(r, rows))
+	v := takePage(r, rows)
+	for i, row := range v.Rows {
+		if row.Scope != identities.ScopeKey {
+			continue
+		}
+		key, err := r.Admin.Key(r.Context(), row.Name)
+		v.Rows[i].KeyName = key.GetName()
+		v.Rows[i].LacksKey = protocol.KindOf(err) == protocol.NotFound
+	}
+	return renderTab(r, "rates.html", "How many requests and bytes a key, a user or an owner gets at each gateway.", v)
 }

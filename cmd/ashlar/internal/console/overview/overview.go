@@ -24,7 +24,7 @@ const maxFindings = 50
 
 // Section returns the route and templates of the overview page.
 func Section(h *History) web.Section {
-	return web.Section{Files: files, Routes: []web.Route{{Pattern: "GET /{$}", Handle: h.show}}}
+	return web.Section{Files: files, Routes: []web.Route{{Pattern: "GET /{$}", Handle: h.show, NeedsNoLeader: true}}}
 }
 
 type view struct {

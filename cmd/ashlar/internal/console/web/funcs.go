@@ -112,7 +112,7 @@ func formatTime(value any, now time.Time) template.HTML {
 	case age.Abs() < 5*time.Second:
 		shown = "just now"
 	case age < 0:
-		shown = "in " + text.Age(-age)
+		shown = "in " + text.Age(-age*101/100) // Age rounds down, and would turn the 7 days that were just chosen into 6.
 	default:
 		shown = text.Age(age) + " ago"
 	}
@@ -159,6 +159,9 @@ func Sentence(text string) string {
 	}
 	if first, _, _ := strings.Cut(text, " "); !strings.ContainsFunc(strings.TrimRight(first, ",:"), func(r rune) bool { return r < 'a' || r > 'z' }) {
 		text = strings.ToUpper(text[:1]) + text[1:]
+	}
+	if strings.HasSuffix(text, "?") {
+		return text
 	}
 	return strings.TrimSuffix(text, ".") + "."
 }

@@ -17,6 +17,7 @@ func TestTextStaysText(t *testing.T) {
 		{meter(95, uint64(100), `"><b`), `<progress class="meter bad" max="100" value="95.0" aria-label="&#34;&gt;&lt;b"></progress>`},
 		{progress(1, 0, "x"), `<progress class="" max="100" value="0.0" aria-label="x"></progress>`},
 		{formatTime(int64(0), now), "never"},
+		{formatTime(now.Add(7*24*time.Hour-time.Second), now), `<time datetime="2026-01-09T03:04:04Z" title="2026-01-09 03:04:04+00:00">in 7 days</time>`},
 		{formatTime(now.Add(-3*time.Minute).UnixMilli(), now), `<time datetime="2026-01-02T03:01:05Z" title="2026-01-02 03:01:05+00:00">3 minutes ago</time>`},
 	} {
 		if c[0] != c[1] {

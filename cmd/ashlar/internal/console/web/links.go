@@ -87,6 +87,19 @@ func refuseLink() error {
 		LinkLifetime.Minutes())
 }
 
+// isLinkKey reports whether a token names the key of a link from CreateLink. Such an id is random, so only the holder of
+// the link knows it.
+func (s *Server) isLinkKey(ctx context.Context, token string) bool {
+	id, _, _ := strings.Cut(token, ":")
+	if access.CheckID(id) != nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.stretch(openTimeout))
+	defer cancel()
+	key, err := admin.New(s.cfg.Client).Key(ctx, id)
+	return err == nil && key.GetName() == linkKeyName
+}
+
 // redeemKey exchanges the short-lived access key in a one-time link (see CreateLink) for a key that lasts as long as a
 // browser session.
 func (s *Server) redeemKey(ctx context.Context, token string) (*signIn, error) {

@@ -92,6 +92,8 @@ type layout struct {
 	Places                    []place
 	Who                       Identity
 	Theme, Toast, Alert, Host string
+	// User is the person who has signed in, or the user of the key.
+	User string
 }
 
 // place is an entry of the navigation.
@@ -110,12 +112,15 @@ func (r *Request) Render(file string, p Page) error {
 }
 
 func (r *Request) render(status int, t *template.Template, p Page) error {
-	l := layout{Page: p, Who: r.Who, Host: r.Host}
+	l := layout{Page: p, Who: r.Who, Host: r.Host, User: r.Who.User}
 	if theme, err := r.Cookie("ashlar-theme"); err == nil {
 		l.Theme = theme.Value
 	}
 	if r.signIn != nil {
 		l.Places = listPlaces(r.Who, p.Nav)
+		if user, isUser := strings.CutPrefix(r.signIn.holder.Load().GetParent(), "user/"); isUser {
+			l.User = cmp.Or(l.User, user)
+		}
 		if alert := r.signIn.alert.Swap(nil); alert != nil {
 			l.Alert = *alert
 		}

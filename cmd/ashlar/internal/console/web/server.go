@@ -55,6 +55,8 @@ type Route struct {
 	Operator bool
 	// GrantsNothing marks a change that gives nobody access. Before any other, the provider of the sign-in is asked.
 	GrantsNothing bool
+	// NeedsNoLeader marks a page that works without a quorum (PreferLeader).
+	NeedsNoLeader bool
 	// Stream marks a route for uploads or downloads. Its requests time out only if they stall, and their body is not
 	// parsed as a form.
 	Stream bool
@@ -140,6 +142,7 @@ func New(cfg Config, sections ...Section) (s *Server, err error) {
 	cfg.CheckTimeout = cmp.Or(cfg.CheckTimeout, defaultCheckTimeout)
 	cfg.S3.Region = cmp.Or(cfg.S3.Region, s3.DefaultRegion)
 	s = &Server{cfg: cfg, mux: http.NewServeMux(), assets: assets{}, attemptSecret: rand.Text(), limiter: newLimiter(cfg)}
+	s.signIns.prefix = rand.Text()
 	if s.url, err = ParseURL(cfg.URL); err != nil {
 		return nil, err
 	}
@@ -289,14 +292,21 @@ func (s *Server) behindSignIn(route Route) func(*Request) error {
 		defer context.AfterFunc(in.life, cancel)() // Config.Client outlasts the sign-in, and a download must not
 		browser := s.clientAddress(r.Request)
 		r.Request, r.lasting = r.WithContext(clientaddress.With(ctx, browser)), clientaddress.With(in.life, browser)
-		if in.ownsClient && !r.Who.Operator {
-			if err := s.delegateToBrowser(r); err != nil {
-				return err
-			}
+		if r.Method == http.MethodGet && !route.Stream && !route.NeedsNoLeader {
+			return s.runWhileLed(r, func() error { return s.handle(r, route) })
 		}
-		if route.Stream {
-			return s.limitTransfer(r, route.Handle)
-		}
-		return route.Handle(r)
+		return s.handle(r, route)
 	}
+}
+
+func (s *Server) handle(r *Request, route Route) error {
+	if r.signIn.ownsClient && !r.Who.Operator {
+		if err := s.delegateToBrowser(r); err != nil {
+			return err
+		}
+	}
+	if route.Stream {
+		return s.limitTransfer(r, route.Handle)
+	}
+	return route.Handle(r)
 }

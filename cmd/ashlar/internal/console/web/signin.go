@@ -17,7 +17,9 @@ const openTimeout = 10 * time.Second
 
 type signInView struct {
 	ChecksKeys, HasOwnKey, HasEnded bool
-	Next                            string
+	// HasRestarted is set if the browser has signed in at another process.
+	HasRestarted bool
+	Next         string
 	// Providers has a link for each OIDC provider. IsSilent is set if the cluster did not return the list.
 	Providers []Link
 	IsSilent  bool
@@ -27,6 +29,7 @@ func (s *Server) showSignIn(r *Request) error {
 	v := signInView{
 		ChecksKeys: s.cfg.OpenWithKey != nil, HasOwnKey: s.cfg.OwnKey.ID != "", HasEnded: r.FormValue("ended") != "", Next: localAddress(r.FormValue("next")),
 	}
+	v.HasRestarted = s.signIns.isForeign(readCookie(r.Request))
 	v.Providers, v.IsSilent = s.listProviders(r.Context(), v.Next)
 	return r.Render("signin.html", Page{Title: "Sign in", Data: v})
 }
@@ -88,9 +91,13 @@ func (s *Server) authenticate(r *Request) (in *signIn, err error) {
 	from := s.clientAddress(r.Request)
 	forgive, err := s.failures.count(from, s.cfg.Now())
 	if err != nil {
-		return nil, err
+		if !s.isLinkKey(ctx, link) {
+			return nil, err
+		}
+		forgive = func() {}
 	}
-	id, secret := strings.TrimSpace(r.PostFormValue("id")), r.PostFormValue("secret")
+	// No secret begins or ends with a space, but a pasted one often does.
+	id, secret := strings.TrimSpace(r.PostFormValue("id")), strings.TrimSpace(r.PostFormValue("secret"))
 	switch own := s.cfg.OwnKey; {
 	case link != "":
 		in, err = s.redeemKey(ctx, link)

@@ -40,7 +40,6 @@ on("click", "[data-toggle]", (button) => {
 on("click", "[data-rename]", (button) => {
   const input = document.querySelector("#rename input[name=to]");
   input.value = button.dataset.rename;
-  input.form.elements.merge.checked = false;
   input.form.querySelector("#merge-folders").hidden = !input.value.endsWith("/");
   const name = input.value.replace(/\/$/, "");
   const start = name.lastIndexOf("/") + 1;

@@ -9,7 +9,7 @@ const maxFiles = 100_000;
 // Each upload is in one of these sets. They are in the order of the panel.
 const states = { exists: new Set(), failed: new Set(), running: new Set(), waiting: new Set(), done: new Set(), canceled: new Set() };
 // The states in which each button works.
-const offers = { replace: ["exists"], retry: ["failed"], cancel: ["waiting", "running", "failed", "exists"] };
+const offers = { replace: ["exists"], skip: ["exists"], retry: ["failed"], cancel: ["waiting", "running", "failed", "exists"] };
 
 let panel;
 let rowTemplate;
@@ -46,6 +46,7 @@ async function run(upload) {
 }
 
 const actions = {
+  skip: (upload) => setState(upload, "canceled"),
   retry: (upload) => setState(upload, "waiting"),
   replace(upload) {
     upload.transfer.replaces = upload.exists.version;
@@ -132,7 +133,7 @@ function draw() {
   let summary = conflict ? conflict.fate : `${formatBytes(sent)} sent.`;
   if (isBusy()) summary = `${states.done.size} of ${files(counted.length)}, ${formatBytes(sent)} of ${formatBytes(size)}. Keep this page open.`;
   setText(panel.querySelector("[data-summary]"), summary);
-  const shown = { replace: states.exists.size > 1, retry: states.failed.size > 1, cancel: isBusy(), close: !isBusy() };
+  const shown = { replace: states.exists.size > 1, skip: states.exists.size > 1, retry: states.failed.size > 1, cancel: isBusy(), close: !isBusy() };
   for (const button of panel.querySelectorAll("[data-all]")) button.hidden = !shown[button.dataset.all];
 
   const list = panel.querySelector("ul");

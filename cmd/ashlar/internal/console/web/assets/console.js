@@ -150,8 +150,14 @@ document.addEventListener("submit", async (event) => {
 function openDialog(id, { action, subject } = {}) {
   const dialog = document.getElementById(id);
   if (!(dialog instanceof HTMLDialogElement)) return;
-  if (action) dialog.querySelector("form").setAttribute("action", action);
-  if (subject !== undefined) for (const place of dialog.querySelectorAll("[data-subject]")) place.textContent = subject;
+  // Rows share a dialog, so nothing may stay from its last use.
+  const form = dialog.querySelector("form");
+  form?.reset();
+  if (action) form.setAttribute("action", action);
+  for (const place of dialog.querySelectorAll("[data-subject]")) {
+    place.ownSubject ??= place.textContent;
+    place.textContent = subject ?? place.ownSubject;
+  }
   dialog.querySelector(".form-error")?.remove();
   dialog.showModal();
 }
