@@ -133,7 +133,7 @@ var rooms = []room{
 	{program + "identitysetting", withSDK(program+"bandwidth", program+"bucketsetting", program+"report", program+"literal")},
 	{program + "blockmap", withSDK(program + "report")},
 	{program + "lossreport", []string{"protocol", "cmd/backup", "cmd/inventory"}},
-	{program + "report", withSDK("metaserver/api/findings", program+"movestatus", program+"spell")},
+	{program + "report", withSDK("metaserver/api/findings", program+"bucketsetting", program+"movestatus", program+"spell")},
 	{program + "config", withSDK(program+"spell", program+"literal")},
 	{program + "bucketsetting", withSDK()},
 	{program + "foldersize", withSDK()},

@@ -71,11 +71,11 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 			limitProcess(process)
 			cfg.MaxMemory = min(max(process.Memory/2, blockserver.MinMaxMemory), blockserver.DefaultMaxMemory)
 			if maxMemory != "" {
-				n, err := text.ParseSize(maxMemory)
+				n, err := parseMemory("max-memory", maxMemory)
 				if err != nil {
 					return err
 				}
-				cfg.MaxMemory = int64(min(n, 1<<50))
+				cfg.MaxMemory = n
 			}
 			var badHost error
 			if cfg.Listen != "" && (!strings.Contains(cfg.Listen, ":") || net.ParseIP(cfg.Listen) != nil) {
@@ -150,7 +150,7 @@ func parseDataDirs(data []string) ([]store.Dir, error) {
 		d := store.Dir{Path: folder}
 		if limited {
 			var err error
-			if d.Capacity, err = text.ParseSize(capacity); err != nil {
+			if d.Capacity, err = text.ParseCapacity(capacity); err != nil {
 				return nil, err
 			}
 		}

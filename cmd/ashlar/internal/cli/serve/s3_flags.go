@@ -149,7 +149,7 @@ func (f *gatewayFlags) cacheSize() (int64, error) { return parseMemory("cache", 
 
 // parseMemory reads the value of a flag, in bytes.
 func parseMemory(flag, input string) (int64, error) {
-	n, err := text.ParseSize(input)
+	n, err := text.ParseCapacity(input)
 	if err == nil && n > maxCache {
 		err = protocol.Errorf(protocol.InvalidArgument, "the size must be at most %s, not %s", text.Size(maxCache), input)
 	}
