@@ -30,6 +30,7 @@ var foreignCommands = map[string]string{
 	"size":       showsSizes,
 	"ncdu":       showsSizes,
 	"stats":      showsSizes,
+	"df":         showsSpace,
 	"mirror":     "`ashlar sync SOURCE TARGET` copies what is new or has changed",
 	"cat":        printsObject,
 	"dump":       printsObject,
@@ -74,26 +75,28 @@ var foreignCommands = map[string]string{
 
 	"s3api put-bucket-lifecycle-configuration": setsLifecycle,
 
-	"key create":            makesKey,
-	"key new":               makesKey,
-	"admin accesskey":       makesKey + ", and `ashlar key revoke NAME` ends one",
-	"admin user svcacct":    makesKey,
-	"iam create-access-key": makesKey,
-	"iam list-access-keys":  "`ashlar key list` lists the access keys",
-	"iam delete-access-key": "`ashlar key revoke NAME` ends an access key",
-	"bucket allow":          changesKey,
-	"bucket deny":           changesKey,
-	"key allow":             changesKey,
-	"key deny":              changesKey,
-	"iam":                   managesUsers,
-	"admin user":            managesUsers,
-	"admin group":           managesUsers,
-	"admin policy":          managesUsers,
-	"policy attach":         "`ashlar user set NAME --attach POLICY` gives a user a policy",
-	"alias":                 logsIn,
-	"configure":             logsIn,
-	"config create":         logsIn,
-	"config host":           logsIn,
+	"key create":              makesKey,
+	"key new":                 makesKey,
+	"admin accesskey":         makesKey + ", and `ashlar key revoke NAME` ends one",
+	"admin user svcacct":      makesKey,
+	"iam create-access-key":   makesKey,
+	"iam list-access-keys":    "`ashlar key list` lists the access keys",
+	"iam delete-access-key":   "`ashlar key revoke NAME` ends an access key",
+	"bucket allow":            changesKey,
+	"bucket deny":             changesKey,
+	"key allow":               changesKey,
+	"key deny":                changesKey,
+	"iam":                     managesUsers,
+	"admin user":              managesUsers,
+	"admin group":             managesUsers,
+	"admin policy":            managesUsers,
+	"policy attach":           "`ashlar user set NAME --attach POLICY` gives a user a policy",
+	"alias":                   logsIn,
+	"configure":               logsIn,
+	"config create":           logsIn,
+	"config host":             logsIn,
+	"whoami":                  showsLogin,
+	"sts get-caller-identity": showsLogin,
 
 	"serve":         startsServer,
 	"start":         startsServer,
@@ -118,6 +121,12 @@ var foreignCommands = map[string]string{
 	"disk replace":  removesDisk,
 
 	"admin decommission": removesDisk,
+	"metaserver list":    listsMetaservers,
+	"metaserver ls":      listsMetaservers,
+	"metaserver status":  listsMetaservers,
+	"blockserver list":   listsBlockservers,
+	"blockserver ls":     listsBlockservers,
+	"blockserver status": listsBlockservers,
 }
 
 const (
@@ -146,7 +155,12 @@ const (
 	verifies       = "repairs are automatic; `ashlar doctor` shows what is wrong, and `ashlar verify --read` checks the stored data"
 	addsDisk       = "to add a disk, start `ashlar server` again with one more folder, or `ashlar blockserver` with one more --data"
 	addsMachine    = "`ashlar token create --machine` prints the command that adds a machine"
+	showsSpace     = "`ashlar status` shows the free space, `ashlar node list` that of each node, and `ashlar du` what the buckets use"
+	showsLogin     = "`ashlar config view --resolved` shows the login, certificate or key that commands use, and `ashlar key show ID` what a key may do"
 	removesDisk    = "`ashlar node drain N` moves the data off a disk that works, and `ashlar doctor` prints the steps for one that has failed"
+
+	listsMetaservers  = "`ashlar member list` lists the metaservers"
+	listsBlockservers = "`ashlar node list` lists the blockservers"
 )
 
 // foreignFlags maps flags of other tools to a hint, if no flag here means just the same. A key may begin with a command.
