@@ -67,10 +67,14 @@ func (s *site) serve(r request) any {
 }
 
 func (s *site) start(name string, args []string) server.Started {
-	args = slices.Concat(args, []string{"--zone", name, "--https-cert", s.certificate})
+	args = slices.Concat(args, []string{"--zone", name})
+	if !slices.Contains(args, "--trusted-proxies") { // Otherwise the proxy has the certificate.
+		args = append(args, "--https-cert", s.certificate)
+	}
 	if s.machines[name] == nil {
 		s.machines[name] = server.NewMachine(s.t, ashlar, nil)
-		s.machines[name].Env = append(s.machines[name].Env, "ASHLAR_CONNECT_TIMEOUT="+wait.Limit.String(), "AWS_CA_BUNDLE="+s.certificate)
+		s.machines[name].Env = append(s.machines[name].Env, "ASHLAR_CONNECT_TIMEOUT="+wait.Limit.String(), "AWS_CA_BUNDLE="+s.certificate,
+			"SSL_CERT_FILE="+s.certificate)
 		if s.first == nil {
 			s.first = s.machines[name]
 		} else {
