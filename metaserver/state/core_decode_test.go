@@ -67,7 +67,7 @@ var storedWhole = []protoreflect.FullName{
 
 // laterFields counts the fields that such messages have got all the same. TestLevel4StoresLimitAsUnknown and
 // TestLevel9StoresLaterFieldsAlike cover those that a client can choose. A KeyInfo is encoded by a metaserver.
-var laterFields = map[protoreflect.Name]int{"Identity": 1, "Grant": 2, "KeyInfo": 1}
+var laterFields = map[protoreflect.Name]int{"Identity": 1, "Grant": 2, "KeyInfo": 2}
 
 // TestLevel9StoresLaterFieldsAlike: release 0.9 stores any bytes in the later fields of a key's grant, and keeps them when
 // it writes the row again. This build stores the same bytes, and can read the rows.

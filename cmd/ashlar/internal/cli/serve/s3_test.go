@@ -14,7 +14,7 @@ import (
 )
 
 func TestCacheSize(t *testing.T) {
-	for text, want := range map[string]int64{"0": 0, "256MiB": 256 << 20, "4GiB": 4 << 30, "2PiB": -1, "-1": -1, "much": -1, "": -1} {
+	for text, want := range map[string]int64{"0": 0, "256MiB": 256 << 20, "4GiB": 4 << 30, "2PiB": -1, "-1": -1, "much": -1, "": -1, "512": -1} {
 		got, err := (&gatewayFlags{cache: text}).cacheSize()
 		if want < 0 && protocol.KindOf(err) != protocol.InvalidArgument || want >= 0 && (got != want || err != nil) {
 			t.Errorf("--cache %q: %d, %v", text, got, err)
