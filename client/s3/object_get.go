@@ -323,7 +323,7 @@ func (q *request) overrideHeaders() error {
 		if !found {
 			continue
 		}
-		if q.anonymous {
+		if q.anonymous && !q.isLikeMinIO { // adaptQuery has left only what is harmless.
 			return refuse("InvalidRequest", "only a signed request can override response headers; sign it, or remove the response-* parameters")
 		}
 		q.response.Header().Set(header, values[0])

@@ -20,8 +20,9 @@ import (
 // not know of it. integration/miniowire compares the result with a real MinIO.
 
 const (
-	contentHashHeader = "X-Amz-Content-Sha256"
-	hashOfNothing     = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+	dispositionParameter = "response-content-disposition"
+	contentHashHeader    = "X-Amz-Content-Sha256"
+	hashOfNothing        = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 )
 
 // findDialect sets q.isLikeMinIO. That depends on the gateway and the cluster, but never on the key, because a name
@@ -49,8 +50,11 @@ func (q *request) adaptSignature() (lacksHash bool, err error) {
 	// If the signature lists the header, somebody has removed it, and may have added a body.
 	lacksHash = strings.HasPrefix(authorization, signedV4) && first(h, contentHashHeader) == "" && isLeftUnsigned(q.http, contentHashHeader)
 	var dropped []string
-	if isPresigned && h["Authorization"] != nil && !strings.HasPrefix(authorization, signedV2) {
-		dropped = append(dropped, "Authorization") // It is for a proxy.
+	isRead := q.http.Method == http.MethodGet || q.http.Method == http.MethodHead
+	isForProxy := isPresigned && h["Authorization"] != nil && !strings.HasPrefix(authorization, signedV2)
+	isForApplication := isRead && strings.HasPrefix(authorization, "Bearer ")
+	if isForProxy || isForApplication {
+		dropped = append(dropped, "Authorization")
 	}
 	// Browsers add these to presigned uploads. Neither has an effect in MinIO.
 	for _, name := range []string{aclHeader, "X-Amz-User-Agent"} {
@@ -140,6 +144,11 @@ func (q *request) adaptQuery(isRead bool) {
 		case isV2 && name == "Expires": // It belongs to the signature.
 		case isV2 && (overridable[lower] != "" || header == "Content-Type"):
 			// Version 2 signs these only in S3's form. In another, whoever has the URL could add them.
+		case overridable[lower] != "" && q.anonymous:
+			// A link may ask for a download, but must not turn a public object into a web page.
+			if lower != dispositionParameter || !strings.HasPrefix(q.query.Get(name), "attachment") {
+				q.query.Del(name)
+			}
 		case overridable[lower] != "" && !q.query.Has(lower):
 			q.query[lower] = q.query[name]
 		case !isRead && isContentHeader(header) && q.http.Header[header] == nil:

@@ -30,7 +30,7 @@ func TestLikeMinIO(t *testing.T) {
 
 		"XMLOfMinIO": testXMLOfMinIO, "RepeatedCreation": testRepeatedCreation, "SimultaneousCreations": testSimultaneousCreations,
 		"GuessedSettings": testGuessedSettings, "DeletionDuringRepetition": testDeletionDuringRepetition,
-		"UploadOfAdoptedBucket": testUploadOfAdoptedBucket,
+		"UploadOfAdoptedBucket": testUploadOfAdoptedBucket, "RequestsOfBrowsers": testRequestsOfBrowsers,
 	}) {
 		t.Run(name, func(t *testing.T) {
 			plain, minio := shared.in(t), shared.in(t)
@@ -306,6 +306,20 @@ func testOriginalBytes(t *testing.T, plain, minio *granted) {
 	o.UserMetadata["name"] = "Meier"
 	plain.check(plain.c.Put(t.Context(), "originals", "a", strings.NewReader("b"), client.WithUserMetadata(o.UserMetadata)))
 	minio.hasHeaders(minio.must(200, "HEAD", "/originals/a", ""), "X-Amz-Meta-Name", "Meier")
+}
+
+func testRequestsOfBrowsers(t *testing.T, plain, minio *granted) {
+	plain.must(200, "PUT", "/browsed", "")
+	plain.must(200, "PUT", "/browsed/public", "a", "X-Amz-Acl", "public-read", "Content-Type", "text/plain")
+	plain.must(200, "PUT", "/browsed/private", "b")
+	minio.responses(minio.anonymous("GET", "/browsed/public", "", "Authorization", "Bearer of.the.application"), 200, "")
+	minio.responses(minio.anonymous("GET", "/browsed/private", "", "Authorization", "Bearer of.the.application"), 403, "AccessDenied")
+	for disposition, want := range map[string]string{"attachment": "attachment", "inline": ""} {
+		got := minio.anonymous("GET", "/browsed/public?response-content-type=text/html&response-content-disposition="+disposition, "")
+		if got.body != "a" || got.header.Get("Content-Type") != "text/plain" || got.header.Get("Content-Disposition") != want {
+			t.Errorf("%s: %+v", disposition, got)
+		}
+	}
 }
 
 func testOnlyInMinIOMode(_ *testing.T, plain, minio *granted) {
