@@ -6,7 +6,7 @@ import { request } from "node:http";
 import { createServer } from "node:https";
 import { Tab, withBrowser } from "./browser.mjs";
 import { keepPicture } from "./inspect.mjs";
-import { ashlar, start, until } from "./site.mjs";
+import { ashlar, kill, start, until } from "./site.mjs";
 
 // startProxy terminates TLS at host. It forwards to the URL in its field target, in plain HTTP.
 async function startProxy(host) {
@@ -37,12 +37,16 @@ async function share(tab, period) {
 
 await withBrowser(async (browser) => {
   const [front, s3] = [await startProxy("127.0.0.1"), await startProxy("127.0.0.2")];
-  const started = await start("host1", "disk", "--console-url", front.origin, "--s3-url", s3.origin, "--trusted-proxies", "127.0.0.1");
+  // Without the public URLs, the server prints the addresses of its listeners.
+  const line = ["host1", "disk", "--trusted-proxies", "127.0.0.1"];
+  const started = await start(...line);
   [front.target, s3.target] = [started.console, started.endpoint];
   await ashlar("bucket", "create", "docs");
+  await kill("host1");
+  await start(...line, "--console-url", front.origin, "--s3-url", s3.origin);
 
   const operator = await Tab.open(browser, front.origin);
-  await operator.signInByLink((await ashlar("console", "link")).link);
+  await operator.signInByLink((await ashlar("console", "link", front.origin)).link);
   await operator.go("/buckets/docs");
   await operator.chooseFiles({ name, mimeType: "text/plain", buffer: Buffer.from("agreed") });
   await operator.see("Uploaded 1 file");
@@ -69,5 +73,5 @@ await withBrowser(async (browser) => {
   const lasting = await share(owner, "1h");
   assert.equal(await open(lasting), 200);
   await ashlar("mv", `docs/${name}`, "docs/renamed.txt");
-  assert.equal(await open(lasting), 404);
+  assert.equal((await fetch(lasting)).status, 404); // The browser may answer from its cache.
 });

@@ -15,14 +15,14 @@ document.addEventListener("pointerover", ({ target }) => {
 
 // addZone adds the reader's zone to a time that has none, or refuses one that occurs twice or never there.
 function addZone(input) {
-  const endOfDay = input.dataset.time === "end" && /^[\d-]{10}$/.test(input.value.trim()) ? " 23:59:59" : "";
-  const [, date, hour, rest = ":00"] = (input.value.trim() + endOfDay).match(/^(\d{4}-\d\d-\d\d)(?:(?:\s+|T)(\d\d?)(:[\d:.,]+))?$/i) ?? [];
+  const [, date, hour, rest = ":00"] = input.value.trim().match(/^(\d{4}-\d\d-\d\d)(?:(?:\s+|T)(\d\d?)(:[\d:.,]+))?$/i) ?? [];
   const wall = Date.parse(`${date}T${(hour ?? "").padStart(2, "0")}${rest.replace(",", ".")}Z`);
   if (!date || Number.isNaN(wall) || !new Date(wall).toISOString().startsWith(date)) return;
   const offsets = [...new Set([offsetAt(wall - day), offsetAt(wall + day)])];
   const occurring = offsets.filter((offset) => offsetAt(wall - offset) === offset);
   const spellings = (occurring.length ? occurring : offsets).map((offset) => formatTime(wall - offset, offset));
-  if (endOfDay) input.value = spellings.at(-1);
+  // At the end of a period, a date stands for its whole day, so it gets no time of day.
+  if (!hour && input.dataset.time === "end") input.value = `${date} ${spellings.at(-1).slice(-6)}`;
   else if (spellings.length === 1 || !hour) input.value = spellings[0];
   else input.setCustomValidity(`The clocks were changed in that hour. Write ${spellings.join(" or ")}.`);
 }
