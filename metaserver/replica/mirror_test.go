@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -136,5 +138,29 @@ func TestAMirrorThatIsLateStaysOne(t *testing.T) {
 	g.put("a", "new")
 	if err := checkProtected("a write is acknowledged", first, second); err != nil || first.progress.readMirror() == "" {
 		t.Errorf("the mirror is %q: %v", first.progress.readMirror(), err)
+	}
+}
+
+func TestAFullDiskHasRoomToPauseTheMirror(t *testing.T) {
+	t.Parallel()
+	var isFull atomic.Bool
+	g, first, second := newTwoMachines(t, func(cfg *Config) {
+		cfg.space = func(dir string) (space, error) {
+			switch {
+			case !isFull.Load() || cfg.ID != "m0":
+				return space{total: diskSize, free: diskSize}, nil
+			case ballastIn(dir).exists():
+				return space{total: diskSize}, nil
+			}
+			return space{total: diskSize, free: diskSize / 50}, nil
+		}
+	})
+	wait.Until(t, "there is ballast", ballastIn(first.dir).exists)
+	g.net.cut(first.name, second.name)
+	first.writeUnacknowledged(putCommand("a", "new"))
+	isFull.Store(true)
+	wait.Until(t, "it sees the full disk", func() bool { return first.watcher.room.now.Load().own.Level == link.None })
+	if got, err := first.get(testContext(t), pb.Level_LEVEL_LINEARIZABLE, "a"); err != nil || got != "new" {
+		t.Errorf("read %q, %v", got, err)
 	}
 }

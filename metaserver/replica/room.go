@@ -402,6 +402,11 @@ func isDeleting(cmd *record.Command) bool {
 	}
 }
 
+// isPauseOfMirror reports whether a command ends the wait of reads and deletes for the second machine.
+func isPauseOfMirror(cmd *record.Command) bool {
+	return cmd.GetChangeMirror() != nil && cmd.GetChangeMirror().GetStep() == record.ChangeMirror_PAUSE
+}
+
 // isStepOfMigration reports whether an old store needs the command before it takes deletes again.
 func (r *Replica) isStepOfMigration(cmd *record.Command) bool {
 	switch cmd.GetBody().(type) {
@@ -432,7 +437,7 @@ func (r *Replica) checkRoom(cmd *record.Command) error {
 		if r.findSpaceForHold(now.needed) {
 			return nil
 		}
-	case !isGrowing(cmd) && r.findWorkingSpace(now.needed && (isDeleting(cmd) || r.isStepOfMigration(cmd))):
+	case !isGrowing(cmd) && r.findWorkingSpace(now.needed && (isDeleting(cmd) || isPauseOfMirror(cmd) || r.isStepOfMigration(cmd))):
 		return nil
 	}
 	kind := protocol.Full
