@@ -7,7 +7,7 @@ import (
 
 // Mirror says whether two machines both have every acknowledged write.
 type Mirror struct {
-	// State is in-sync, catching-up or alone.
+	// State is in-sync, catching-up or alone. It is unknown unless the leader responds.
 	State string `json:"state"`
 	// Machine is the one without a vote.
 	Machine string `json:"machine"`
@@ -17,7 +17,7 @@ type Mirror struct {
 	Text string `json:"text"`
 }
 
-func mirrorOf(s *pb.ClusterStatus) *Mirror {
+func mirrorOf(s *pb.ClusterStatus, isFromLeader bool) *Mirror {
 	m := s.GetMirror()
 	out := &Mirror{Machine: m.GetMachine(), UnmirroredBlocks: m.GetUnmirroredBlocks()}
 	switch m.GetState() {
@@ -34,6 +34,11 @@ func mirrorOf(s *pb.ClusterStatus) *Mirror {
 		out.State, out.Text = "alone", "paused: the store goes on without "+out.Machine
 	default:
 		return nil
+	}
+	// A metaserver that is cut off has missed the entry that pauses the mirror.
+	if !isFromLeader {
+		out.Text = "not known without the leader; when this metaserver last heard from it, the state was " + out.State
+		out.State = "unknown"
 	}
 	if out.UnmirroredBlocks > 0 {
 		out.Text += "; " + text.Count(out.UnmirroredBlocks, "block") + " on one machine only"

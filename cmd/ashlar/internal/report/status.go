@@ -260,7 +260,7 @@ func StatusOf(s *pb.ClusterStatus) Status {
 		out.LastBackupVersion, out.LastBackupUnixMs = versionText(v), s.GetLastBackupUnixMs()
 	}
 	out.Scrub, out.Coding, out.Encryption = SumScrubs(s.GetNodes()), codingOf(s), encryptionOf(s)
-	out.Upgrade, out.Mirror = UpgradeOf(s), mirrorOf(s)
+	out.Upgrade = UpgradeOf(s)
 	out.NewBucketsCode = NewBucketsCode(s.GetNewBuckets())
 	out.CodeWarning, out.CopiesWarning = DescribeUnfitCode(s.GetNewBuckets(), s), describeFewNodes(s, int(s.GetRedundancy()))
 	for _, m := range s.GetMembers() {
@@ -278,6 +278,7 @@ func StatusOf(s *pb.ClusterStatus) Status {
 			SilentSinceUnixMs: n.GetSilentSinceUnixMs(), BadDisks: n.GetBadDisks(), Encryption: encryptionText(n.GetEncryption()),
 		})
 	}
+	out.Mirror = mirrorOf(s, out.IsFromLeader())
 	return out
 }
 
