@@ -118,6 +118,8 @@ const (
 	PathPastVersion      = "/v1/past/version"
 	PathPastCopy         = "/v1/past/copy"
 	PathRestorePreview   = "/v1/past/preview"
+	PathUndo             = "/v1/undo"
+	PathUndoPreview      = "/v1/undo/preview"
 	PathBucketSet        = "/v1/bucket/set"
 	PathBucketGet        = "/v1/bucket/get"
 	PathBucketCreate     = "/v1/bucket/create"

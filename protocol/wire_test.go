@@ -47,6 +47,8 @@ func TestWireNamesGolden(t *testing.T) {
 		{PathPastVersion, "/v1/past/version"},
 		{PathPastCopy, "/v1/past/copy"},
 		{PathRestorePreview, "/v1/past/preview"},
+		{PathUndo, "/v1/undo"},
+		{PathUndoPreview, "/v1/undo/preview"},
 		{PathBucketFork, "/v1/bucket/fork"},
 		{PathImport, "/v1/import"},
 		{PathReferences, "/v1/references"},

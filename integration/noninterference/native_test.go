@@ -111,6 +111,10 @@ func nativeProbes(at *target, own string) (all []nativeProbe) {
 	add(protocol.PathPastCopy, alters,
 		&pb.CopyPastRequest{Bucket: b, Prefix: closed, At: at.snapshot, ToBucket: own, ToPrefix: "past/"},
 		&pb.CopyPastRequest{Bucket: b, Prefix: closed, At: at.snapshot, ToBucket: b, ToPrefix: closed, Restore: &pb.Restore{}})
+	undo := &pb.Restore{Who: []string{"control"}, AnyOwner: true}
+	add(protocol.PathUndoPreview, reads, &pb.RestorePreviewRequest{Bucket: b, Prefix: closed, At: at.snapshot, Who: undo.Who, AnyOwner: true})
+	add(protocol.PathUndo, alters, &pb.CopyPastRequest{Bucket: b, Prefix: closed, At: at.snapshot, ToBucket: b, ToPrefix: closed, Restore: undo})
+	add(protocol.PathVersionList, reads, &pb.VersionListRequest{Bucket: b, WithSenders: true})
 	add(protocol.PathBucketFork, alters,
 		&pb.BucketForkRequest{Bucket: b, At: at.snapshot, ToBucket: forkOf(own), AcceptWiderAccess: true},
 		&pb.BucketForkRequest{Bucket: b, ToBucket: forkOf(own), AcceptWiderAccess: true},

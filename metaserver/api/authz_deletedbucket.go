@@ -91,7 +91,7 @@ func (d *decider) requireJob(j *pb.PrefixJobInfo) error {
 		if j.GetCopy().GetFork() != nil {
 			return d.requireJobOfFork(j)
 		}
-		return d.require(requestsOfJob(j.GetBucket(), j.GetPrefix(), j.GetCopy())...)
+		return d.requirePastJob(j.GetBucket(), j.GetCopy().GetUndo() != nil, requestsOfJob(j.GetBucket(), j.GetPrefix(), j.GetCopy()))
 	})
 }
 

@@ -100,6 +100,9 @@ var endpoints = []endpoint{
 	forClients(protocol.PathPastCopy, (*API).copyPast, access.ReadPast,
 		effects{Reveals: access.Names, MayChange: access.Content | access.Buckets | access.Snapshots}, needsOfCopyPast),
 	forClients(protocol.PathRestorePreview, (*API).previewRestore, access.ReadPast, effects{Reveals: access.Names}, needsOfRestorePreview),
+	forClients(protocol.PathUndo, (*API).undo, access.ReadPast,
+		effects{Reveals: access.Names, MayChange: access.Content | access.Snapshots}, needsOfCopyPast),
+	forClients(protocol.PathUndoPreview, (*API).previewRestore, access.ReadPast, effects{Reveals: access.Names}, needsOfRestorePreview, checkUndoPreview),
 	forClients(protocol.PathPastVersion, (*API).pastVersion, access.ListSnapshots, effects{Reveals: access.Snapshots}, onPastOfBucket),
 
 	// Background jobs on all objects under a prefix. A client can see and cancel the jobs that it would be allowed to

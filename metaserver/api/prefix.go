@@ -49,7 +49,7 @@ func needsOfPrefixCheck(d *decider, action access.Action, q *pb.PrefixCheckReque
 		return cmp.Or(needsOfBucketFork(d, access.CreateBucket, fork), d.guardMove(fork))
 	}
 	cmd := state.CommandOfPrecheck(q)
-	if past := cmd.GetCopyPast(); past != nil {
+	if past := cmp.Or(cmd.GetCopyPast(), cmd.GetUndo()); past != nil {
 		return cmp.Or(needsOfCopyPast(d, action, past), d.guardMove(past))
 	}
 	present := cmd.GetCopyPrefix()
@@ -63,6 +63,9 @@ func (a *API) prefixList(ctx context.Context, q *pb.PrefixListRequest) (*pb.Pref
 		ans, err := state.ListPrefixJobs(r, q)
 		if err == nil && !isOperator(ctx) {
 			err = deciderOf(ctx).removeForeignJobs(r, ans)
+			for _, j := range ans.GetJobs() {
+				deciderOf(ctx).hideForeignNames(j.GetCopy().GetUndo().GetWho())
+			}
 		}
 		return ans, err
 	})

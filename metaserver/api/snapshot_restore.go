@@ -12,7 +12,16 @@ import (
 
 // copyPast starts a background job that restores or copies objects as they were at an earlier point in time.
 func (a *API) copyPast(ctx context.Context, q *pb.CopyPastRequest) (*pb.CopyPrefixAnswer, error) {
-	res, err := a.proposeForName(ctx, q.GetBucket(), &record.Command{Body: &record.Command_CopyPast{CopyPast: q}})
+	return a.beginPastJob(ctx, q.GetBucket(), &record.Command{Body: &record.Command_CopyPast{CopyPast: q}})
+}
+
+// undo starts a restore of only the last changes of some senders.
+func (a *API) undo(ctx context.Context, q *pb.CopyPastRequest) (*pb.CopyPrefixAnswer, error) {
+	return a.beginPastJob(ctx, q.GetBucket(), &record.Command{Body: &record.Command_Undo{Undo: q}})
+}
+
+func (a *API) beginPastJob(ctx context.Context, bucket string, cmd *record.Command) (*pb.CopyPrefixAnswer, error) {
+	res, err := a.proposeForName(ctx, bucket, cmd)
 	if err != nil {
 		return nil, err
 	}
@@ -20,11 +29,16 @@ func (a *API) copyPast(ctx context.Context, q *pb.CopyPastRequest) (*pb.CopyPref
 	return &pb.CopyPrefixAnswer{Job: res.GetVersion()}, nil
 }
 
-// previewRestore returns one page of what a restore would do.
+// previewRestore returns one page of what a restore or an undo would do.
 func (a *API) previewRestore(ctx context.Context, q *pb.RestorePreviewRequest) (*pb.RestorePreviewAnswer, error) {
 	return read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, q, func(r state.Reader, q *pb.RestorePreviewRequest) (*pb.RestorePreviewAnswer, error) {
 		ans, err := state.PreviewRestore(r, q, a.cfg.Now().UnixMilli(), protocol.MaxListPage)
-		if d := deciderOf(ctx); d != nil && err == nil && ans.LeftOut != nil {
+		d := deciderOf(ctx)
+		if d == nil || err != nil {
+			return ans, err
+		}
+		d.hideForeignNames(ans.GetUndo().GetWho())
+		if ans.LeftOut != nil {
 			err = d.run(r, func() error {
 				return d.inPast(q.GetBucket(), q.GetAt(), func() error { return d.hideLeftOut(q, ans.LeftOut) })
 			})
@@ -56,7 +70,27 @@ func (d *decider) hideLeftOut(q namesPrefix, counts *pb.LeftOut) error {
 
 // needsOfRestorePreview asks for the rights to read what the preview compares, and for none to change it.
 func needsOfRestorePreview(d *decider, _ access.Action, q *pb.RestorePreviewRequest) error {
-	return d.inPast(q.GetBucket(), q.GetAt(), func() error { return d.require(requestsOfWholePast(q.GetBucket(), q.GetPrefix())...) })
+	isUndo := len(q.GetWho()) > 0
+	q.AnyOwner = isUndo && d.seesAllSenders()
+	return d.inPast(q.GetBucket(), q.GetAt(), func() error {
+		return d.requirePastJob(q.GetBucket(), isUndo, requestsOfWholePast(q.GetBucket(), q.GetPrefix()))
+	})
+}
+
+// requirePastJob is require, and for an undo also requireSenders.
+func (d *decider) requirePastJob(bucket string, isUndo bool, requests []access.Request) error {
+	if err := d.require(requests...); err != nil || !isUndo {
+		return err
+	}
+	return d.requireSenders(bucket)
+}
+
+// checkUndoPreview keeps the preview of a whole restore from passing for that of an undo.
+func checkUndoPreview(_ context.Context, q *pb.RestorePreviewRequest) error {
+	if len(q.GetWho()) == 0 {
+		return protocol.Errorf(protocol.InvalidArgument, "an undo must name at least one sender")
+	}
+	return nil
 }
 
 func needsOfCopyPast(d *decider, _ access.Action, q *pb.CopyPastRequest) error {
@@ -76,7 +110,9 @@ func (d *decider) requireCopyPast(q *pb.CopyPastRequest) error {
 		}
 		return d.require(requests[len(source):]...)
 	}
-	return d.inPast(q.GetBucket(), q.GetAt(), func() error { return d.require(requests...) })
+	isUndo := len(q.Restore.GetWho()) > 0
+	q.Restore.AnyOwner = isUndo && d.seesAllSenders() // The command of a restore must stay as release 0.9 knows it.
+	return d.inPast(q.GetBucket(), q.GetAt(), func() error { return d.requirePastJob(q.GetBucket(), isUndo, requests) })
 }
 
 // requestsOfCopyPast returns the permissions needed to copy a prefix from an earlier point in time.

@@ -1,0 +1,60 @@
+package client
+
+import (
+	"context"
+
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// Undo says what UndoPrefix takes back.
+type Undo struct {
+	// Who has the ids or the names of the senders, as in SenderName.
+	Who []string
+	// Snapshot is the name of a snapshot to take just before the job begins. If it is empty, none is taken.
+	Snapshot string
+}
+
+// UndoJob is the part of a PrefixCopy that only an undo has.
+type UndoJob struct {
+	// Who has one entry for each of Undo.Who.
+	Who Sender `json:"who"`
+	// Stayed counts the names that somebody else has changed after the senders.
+	Stayed uint64 `json:"stayed"`
+	// Lost counts the names that stay because the version to bring back is gone.
+	Lost uint64 `json:"lost"`
+	// Retagged counts the objects whose tags or ACL the senders have changed. The old values are not kept.
+	Retagged uint64 `json:"retagged"`
+	// PurgedToTrash and PurgedForGood mean that the senders have deleted object versions by id, anywhere in the bucket.
+	PurgedToTrash bool `json:"purged_to_trash,omitempty"`
+	PurgedForGood bool `json:"purged_for_good,omitempty"`
+}
+
+// IsLossless reports whether the bucket has kept all that the undo needs.
+func (u *UndoJob) IsLossless() bool { return u.Lost+u.Retagged == 0 && !u.PurgedForGood }
+
+// UndoJobFromWire converts the counters of a job or of a preview. It returns nil for nil.
+func UndoJobFromWire(u *pb.UndoJob) *UndoJob {
+	if u == nil {
+		return nil
+	}
+	return &UndoJob{
+		Who: SenderFromWire(u.GetWho()), Stayed: u.GetStayed(), Lost: u.GetLost(), Retagged: u.GetRetagged(),
+		PurgedToTrash: u.GetPurged() == pb.UndoJob_IN_TRASH, PurgedForGood: u.GetPurged() == pb.UndoJob_FOR_GOOD,
+	}
+}
+
+// UndoPrefix starts a job that takes back what some senders have done since a version to the objects of bucket whose
+// names begin with prefix. Each name ends as the last change by anybody else left it, or else as it was at that version.
+// Get since from VersionAt with AcceptIncomplete, because the job counts missing versions by itself.
+//
+// WaitPrefix waits for the end. All was taken back if the job is done, its Kept and Copy.Failed are zero, and
+// Copy.Undo.IsLossless.
+//
+// It fails as RestorePrefix does, with ErrNotFound for an unknown sender, with ErrBeyondHorizon unless the bucket's versions
+// or its trash have recorded the senders since then, and with ErrUnsupported in a cluster that has no undo yet.
+func (c *Client) UndoPrefix(ctx context.Context, bucket, prefix string, since Version, how Undo) (Version, error) {
+	job, err := c.copyPast(ctx, protocol.PathUndo, bucket, prefix, since, bucket, prefix, &pb.Restore{Undo: how.Snapshot, Who: how.Who})
+	return job, featurelevel.ExplainMissingUndo(err)
+}
