@@ -60,6 +60,8 @@ func (s *site) serve(r request) any {
 		s.attack.AwaitRefusal()
 	case "check-restored":
 		s.attack.CheckRestored()
+	case "check-undone":
+		s.attack.CheckRestoredWithUploads()
 	default:
 		s.t.Fatalf("the script asks for %q", r.Do)
 	}

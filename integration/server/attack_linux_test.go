@@ -21,6 +21,7 @@ const (
 	// The operator replaces these examples of the page by what the commands have printed.
 	exampleTime, exampleUndo = "2026-11-24 03:12:09-05:00", "before-restore-20261124T141503Z"
 	printedTime              = `(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d[-+]\d\d:\d\d)`
+	printedWayBack           = "run `ashlar snapshot restore photos/ (\\S+)`"
 )
 
 // victim is an operator who types the commands of the page into a shell.
@@ -100,33 +101,50 @@ func (v *victim) paste(example, printed string) {
 	v.page = strings.ReplaceAll(v.page, example, printed)
 }
 
-// stopAttack follows the first three steps, and returns the time of the first change as it was printed.
+// stopAttack follows the first two steps, and returns the time of the first change as it was printed.
 func (v *victim) stopAttack() string {
 	v.t.Helper()
 	findMatch(v.t, v.follow("1. Find the key"), `with the key (\S+) \(laptop\); from .*\n(?:the log .*\n)?$`)
 	v.follow("2. Revoke the key")
 	v.attack.AwaitRefusal()
-	rows := v.follow("3. Find its first change")
+	rows := v.follow("Find the first change")
 	first := findMatch(v.t, rows, printedTime+` +(?:overwrite|delete) `)
 	expect(v.t, findMatch(v.t, rows, `(?m)^\d(.*)$`), first, "dropped from the log")
 	v.paste(exampleTime, first)
 	return first
 }
 
-// restore follows the page from the preview to its end.
-func (v *victim) restore() {
+// undo follows the page from the undo to its end.
+func (v *victim) undo() {
 	v.t.Helper()
-	result := fmt.Sprintf("%d objects restored", v.attack.objects)
-	expect(v.t, v.follow("4. Preview the restore"), "restore  2026/00000.jpg", "delete   "+ransomNote, "delete   uploads/0.jpg", result,
-		"from the hour before that time")
-	v.finish(v.follow("5. Restore"))
+	out := v.follow("3. Undo its changes")
+	expect(v.t, out, "restore  2026/00000.jpg", "delete   "+ransomNote, fmt.Sprintf("%d objects restored", v.attack.objects))
+	if strings.Contains(out, "uploads/") {
+		v.t.Error("the undo lists objects of the honest program")
+	}
+	v.paste(exampleUndo, findMatch(v.t, out, printedWayBack))
+	v.finish()
 }
 
-func (v *victim) finish(restored string) {
+// restore follows the page from the restore of the whole bucket to its end.
+func (v *victim) restore() {
+	v.t.Helper()
+	out := v.follow("Restore the whole bucket")
+	expect(v.t, out, "restore  2026/00000.jpg", "delete   "+ransomNote, "delete   uploads/0.jpg", fmt.Sprintf("%d objects restored", v.attack.objects),
+		"from the hour before that time")
+	v.finishRestore(out)
+}
+
+func (v *victim) finishRestore(restored string) {
 	v.t.Helper()
 	v.attack.CheckRestored()
-	v.paste(exampleUndo, findMatch(v.t, restored, "to undo this, run `ashlar snapshot restore photos/ (\\S+)`"))
+	v.paste(exampleUndo, findMatch(v.t, restored, printedWayBack))
 	v.follow("Keep what others have written")
+	v.finish()
+}
+
+func (v *victim) finish() {
+	v.t.Helper()
 	expect(v.t, v.follow("Look for what the attacker has left"), "key-revoked")
 	v.follow("Finish")
 	v.attack.CheckRestoredWithUploads()
@@ -137,10 +155,10 @@ func TestAttackOnALockedBucket(t *testing.T) {
 	v.setZone(-5*time.Hour, -5*time.Hour, time.Now())
 	v.attack.Strike()
 	expect(t, v.stopAttack(), "-05:00")
-	v.restore()
+	v.undo()
 }
 
-// The roles are separate here, with TLS and required keys, and the operator keeps the new objects.
+// The roles are separate here, with TLS and required keys.
 func TestAttackOnABucketWithATrash(t *testing.T) {
 	c := newSingleRoles(t)
 	c.startMetaserver(c.addMachine("meta"), "meta")
@@ -154,8 +172,7 @@ func TestAttackOnABucketWithATrash(t *testing.T) {
 	v.setZone(kathmandu, kathmandu, time.Now())
 	v.attack.Strike()
 	expect(t, v.stopAttack(), "+05:45")
-	v.follow("Keep all new objects")
-	v.attack.CheckRestoredWithUploads()
+	v.undo()
 }
 
 func TestAttackWhileTheClocksChange(t *testing.T) {
@@ -182,7 +199,7 @@ func TestAttackWhileTheClocksChange(t *testing.T) {
 			expect(t, first, c.printed)
 			expect(t, v.Run("audit", "--kind", "key-revoked"), fmt.Sprintf("%+03d:00", c.after/time.Hour))
 			if c.after < c.before {
-				out, _ := v.try(strings.Replace(v.listCommands("5. Restore")[0], c.printed, "", 1))
+				out, _ := v.try(strings.Replace(v.listCommands("Restore the whole bucket")[1], c.printed, "", 1))
 				expect(t, out, "twice", first)
 			}
 			v.restore()
@@ -195,10 +212,12 @@ func TestAttackOnABucketWithOnlySnapshots(t *testing.T) {
 	v.Run("snapshot", "create", "photos", "monday")
 	v.attack.Strike()
 	v.stopAttack()
-	out, err := v.try(v.listCommands("4. Preview the restore")[0])
-	if t.Log(out); err == nil {
-		t.Fatal("the time was accepted")
+	for _, heading := range []string{"3. Undo its changes", "Restore the whole bucket"} {
+		out, err := v.try(v.listCommands(heading)[0])
+		if t.Log(out); err == nil {
+			t.Fatal("the time was accepted")
+		}
+		expect(t, out, "monday")
 	}
-	expect(t, out, "monday")
-	v.finish(v.follow("Restore a snapshot"))
+	v.finishRestore(v.follow("Restore a snapshot"))
 }

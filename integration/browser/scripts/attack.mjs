@@ -2,16 +2,17 @@
 import assert from "node:assert/strict";
 import { desktop, Tab, withBrowser } from "./browser.mjs";
 import { inspect, isFull, keepPicture, phone } from "./inspect.mjs";
-import { ashlar, attack, awaitRefusal, checkRestored, start, until } from "./site.mjs";
+import { ashlar, attack, awaitRefusal, checkRestored, checkUndone, start, until } from "./site.mjs";
 
 const manyObjects = 10_000;
 const stories = [
   { bucket: "locked", settings: ["--lock", "--retention", "compliance:30d"], objects: isFull ? manyObjects : 60, viewport: desktop, timezoneId: "America/New_York" },
   { bucket: "with-trash", settings: ["--trash", "7d"], objects: 60, viewport: phone, timezoneId: "Asia/Kathmandu" },
+  { bucket: "restored", settings: ["--trash", "7d"], objects: 60, viewport: phone, timezoneId: "Asia/Kathmandu", restores: true },
   { bucket: "no-scripts", settings: ["--versioning", "enabled"], objects: 60, viewport: phone, timezoneId: "Europe/Berlin", javaScriptEnabled: false },
 ];
 
-async function recover(tab, { bucket, settings, objects, javaScriptEnabled = true }) {
+async function recover(tab, { bucket, settings, objects, restores, javaScriptEnabled = true }) {
   const look = async (step) => {
     if (javaScriptEnabled) await inspect(tab); // axe-core is a script
     await keepPicture(tab, `attack-${bucket}-${step}`);
@@ -44,13 +45,31 @@ async function recover(tab, { bucket, settings, objects, javaScriptEnabled = tru
     await tab.see("00001.jpg");
     await tab.go(`/buckets/${bucket}/changes`);
   }
-  await tab.follow(tab.link("Preview a restore to before this", thief));
+  const confirm = async (button, job) => {
+    await tab.page.getByLabel(/to confirm/).fill(bucket);
+    await tab.follow(tab.button(button));
+    await until(`the ${job} has ended`, async () => !(await ashlar("job", "list"))?.some(({ kind, state }) => kind === job && state === "running"));
+  };
+  if (restores) {
+    await tab.follow(tab.link("Preview a restore to before this", thief));
+    await tab.see(`${objects.toLocaleString("en-US")} to restore`);
+    await look("preview");
+    await confirm("Restore", "restore");
+    await checkRestored();
+    return;
+  }
+  await tab.follow(tab.link("Preview an undo from here", thief));
   await tab.see(`${objects.toLocaleString("en-US")} to restore`);
-  await look("preview");
-  await tab.page.getByLabel(/to confirm/).fill(bucket);
-  await tab.follow(tab.button("Restore"));
-  await until("the restore has ended", async () => !(await ashlar("job", "list"))?.some(({ kind, state }) => kind === "restore" && state === "running"));
-  await checkRestored();
+  await tab.page.getByLabel("Since").fill("2d");
+  await tab.follow(tab.button("Preview again"));
+  await tab.see(`${objects.toLocaleString("en-US")} to restore`);
+  await tab.see("1 to delete");
+  await look("undo");
+  await confirm("Undo", "undo");
+  await checkUndone();
+  await tab.go(`/buckets/${bucket}/object?name=RANSOM.txt`);
+  await tab.see(key);
+  await look("senders");
 }
 
 await withBrowser(async (browser) => {

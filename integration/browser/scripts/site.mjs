@@ -28,6 +28,8 @@ export const attack = (bucket, key, objects) => ask({ do: "attack", args: [bucke
 // awaitRefusal waits until the attacker is refused, and then stops the other writer.
 export const awaitRefusal = () => ask({ do: "await-refusal" });
 export const checkRestored = () => ask({ do: "check-restored" });
+// checkUndone also requires all that the other writer has added.
+export const checkUndone = () => ask({ do: "check-undone" });
 
 // ashlar runs a command on the first machine, and returns its result.
 export async function ashlar(...args) {

@@ -54,7 +54,7 @@ func commandGroups(a *app.App) []commandGroup {
 			title: "Buckets",
 			daily: list{bucket.Command(a), bucket.DuCommand(a), bucket.SnapshotCommand(a), bucket.ExportCommand(a), bucket.ImportCommand(a)},
 			rare: list{
-				bucket.EstimateCommand(a), bucket.TrashCommand(a), bucket.LifecycleCommand(a), bucket.ReplicateCommand(a),
+				bucket.EstimateCommand(a), bucket.UndoCommand(a), bucket.TrashCommand(a), bucket.LifecycleCommand(a), bucket.ReplicateCommand(a),
 				bucket.ApplyCommand(a), bucket.FeedCommand(a), bucket.WebhookCommand(a), bucket.WebsiteCommand(a),
 			},
 		},

@@ -47,7 +47,6 @@ var foreignCommands = map[string]string{
 	"signurl":        sharesLink,
 	"share download": sharesLink,
 
-	"undo":          undeletes,
 	"trash restore": undeletes,
 	"trash list":    listsTrash,
 	"trash ls":      listsTrash,

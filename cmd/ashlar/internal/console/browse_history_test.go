@@ -145,7 +145,7 @@ func TestPreviewCountsOnlyWhatTheKeyMayRead(t *testing.T) {
 		must(t, err)
 		defer c.Close()
 		plan := &query.RestorePlan{Bucket: "docs", To: client.Moment{Version: at}}
-		_, err = plan.Run(t.Context(), c, func() bool { return true }, func(query.Action, *client.Object) error { return nil })
+		_, err = plan.Run(t.Context(), c, func() bool { return true }, func(query.Step) error { return nil })
 		if err != nil || plan.LeftOut.LegalHold != want {
 			t.Errorf("without %s: %+v, %v", denied, plan, err)
 		}

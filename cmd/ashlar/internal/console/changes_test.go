@@ -43,7 +43,7 @@ func TestChanges(t *testing.T) {
 	tenant, op := c.SignIn(key), c.SignInOperator()
 	tenant.Get("/buckets/docs").Expect(200).ExpectNo("/changes")
 	tenant.Get("/buckets/docs/changes").Expect(403).ExpectNo("delete: 3")
-	page := op.Get("/buckets/docs/changes").Expect(200, "Key <i>laptop", "delete: 3", "docs/<i>a", "Revoke key").ExpectNo("before this period", "largest")
+	page := op.Get("/buckets/docs/changes").Expect(200, "Key <i>laptop", "delete: 3", "docs/<i>a", "Revoke key").ExpectNo("before this period", "largest", "Preview an undo")
 	if strings.Contains(page.Body, "<i>") {
 		t.Error("a name has become markup")
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/backup/carry"
 	"github.com/ashlar/ashlar/internal/backup/pointintime"
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -56,22 +57,48 @@ const (
 	Unchanged Action = "unchanged"
 	Restore   Action = "restore"
 	Delete    Action = "delete"
+	// Stays and Lost are for a name whose changes an undo leaves, because it should or because it must.
+	Stays Action = "stays"
+	Lost  Action = "lost"
 )
 
-var actions = map[pb.RestoreStep_Action]Action{pb.RestoreStep_UNCHANGED: Unchanged, pb.RestoreStep_RESTORE: Restore, pb.RestoreStep_DELETE: Delete}
+// Step is what a restore does with one name. The object has the size and date of the restore point, or else the current ones.
+type Step struct {
+	Action Action
+	Object client.Object
+	// Reason says what an undo does not take back, or is "".
+	Reason string
+}
 
-// RestorePlan is the preview of a restore, for the command and the console. Run fills it.
+func stepFromWire(s *pb.RestoreStep) Step {
+	step := Step{actions[s.Action], client.Object{Name: s.Name, Size: int64(s.Size), Modified: time.UnixMilli(s.ModifiedUnixMs)}, reasons[s.Reason]}
+	if s.Reason == pb.RestoreStep_VERSION_GONE {
+		step.Action = Lost
+	} else if step.Action == Unchanged && step.Reason != "" {
+		step.Action = Stays
+	}
+	return step
+}
+
+var actions = map[pb.RestoreStep_Action]Action{
+	pb.RestoreStep_UNCHANGED: Unchanged, pb.RestoreStep_RESTORE: Restore, pb.RestoreStep_DELETE: Delete, pb.RestoreStep_STAYS: Stays,
+}
+
+// RestorePlan is the preview of a restore or an undo, for the command and the console. Run fills it.
 type RestorePlan struct {
 	Bucket, Prefix string
 	// To is the restore point.
 	To client.Moment
 	// KeepsNew spares the objects that are newer than that. SkipsUndo means that no snapshot is taken first.
 	KeepsNew, SkipsUndo bool
+	// Who makes it an undo of the changes of these senders.
+	Who []string
 
 	// Restored, Deleted and Unchanged count objects, and Bytes is the size of the restored ones.
 	Restored, Deleted, Unchanged, Bytes uint64
 	LeftOut                             client.LeftOut
 	Recent                              RecentWrites
+	Undo                                client.UndoJob
 	// Warnings and Refusal are set once the plan is complete. Refusal is why the restore would not start.
 	Warnings []string
 	Refusal  error
@@ -83,10 +110,11 @@ type RestorePlan struct {
 }
 
 // Run asks the cluster what the restore would do, page by page while goOn returns true. Another call continues where it
-// has stopped or failed. Run calls onChange in name order for each object that would change, with the size and date of the
-// restore point, or else the current ones.
-func (p *RestorePlan) Run(ctx context.Context, c *client.Client, goOn func() bool, onChange func(Action, *client.Object) error) (isDone bool, err error) {
-	p.Recent.Before = p.To.Time
+// has stopped or failed. Run calls onChange in name order for each object that would change, or that an undo would leave.
+func (p *RestorePlan) Run(ctx context.Context, c *client.Client, goOn func() bool, onChange func(Step) error) (isDone bool, err error) {
+	if len(p.Who) == 0 {
+		p.Recent.Before = p.To.Time
+	}
 	for !p.IsCompared {
 		if err := p.comparePage(ctx, c, onChange); err != nil {
 			return false, err
@@ -113,28 +141,34 @@ func (p *RestorePlan) Run(ctx context.Context, c *client.Client, goOn func() boo
 	return true, nil
 }
 
-func (p *RestorePlan) comparePage(ctx context.Context, c *client.Client, onChange func(Action, *client.Object) error) error {
-	q := &pb.RestorePreviewRequest{Bucket: p.Bucket, Prefix: p.Prefix, At: pbversion.To(p.To.Version), After: p.compareAfter}
-	var page pb.RestorePreviewAnswer
-	if err := c.Ask(ctx, protocol.PathRestorePreview, q, &page); err != nil {
-		return err
+func (p *RestorePlan) comparePage(ctx context.Context, c *client.Client, onChange func(Step) error) error {
+	q := &pb.RestorePreviewRequest{Bucket: p.Bucket, Prefix: p.Prefix, At: pbversion.To(p.To.Version), After: p.compareAfter, Who: p.Who}
+	path := protocol.PathRestorePreview
+	if len(p.Who) > 0 {
+		path = protocol.PathUndoPreview
 	}
+	var page pb.RestorePreviewAnswer
+	if err := c.Ask(ctx, path, q, &page); err != nil {
+		return featurelevel.ExplainMissingUndo(err)
+	}
+	p.addUndone(client.UndoJobFromWire(page.Undo))
 	for _, s := range page.Steps {
-		action, object := actions[s.Action], &client.Object{Name: s.Name, Size: int64(s.Size), Modified: time.UnixMilli(s.ModifiedUnixMs)}
-		p.Recent.Add(action, object)
+		step := stepFromWire(s)
+		p.Recent.Add(step.Action, &step.Object)
 		switch {
-		case action == Unchanged:
+		case step.Action == Unchanged:
 			p.Unchanged++
 			continue
-		case action == Restore:
+		case step.Action == Restore:
 			p.Restored++
 			p.Bytes += s.Size
+		case step.Action != Delete:
 		case p.KeepsNew:
 			continue
 		default:
 			p.Deleted++
 		}
-		if err := onChange(action, object); err != nil {
+		if err := onChange(step); err != nil {
 			return err
 		}
 	}
@@ -152,7 +186,7 @@ func (p *RestorePlan) comparePage(ctx context.Context, c *client.Client, onChang
 func (p *RestorePlan) checkPage(ctx context.Context, c *client.Client) error {
 	q := &pb.PrefixCheckRequest{
 		Bucket: p.Bucket, Prefix: p.Prefix, ToBucket: p.Bucket, ToPrefix: p.Prefix, At: pbversion.To(p.To.Version),
-		Restore: &pb.Restore{KeepsNew: p.KeepsNew}, After: p.checkAfter,
+		Restore: &pb.Restore{KeepsNew: p.KeepsNew, Who: p.Who}, After: p.checkAfter,
 	}
 	if !p.SkipsUndo {
 		q.Restore.Undo = "before-previewed-restore" // Any unused name will do, because the check stores nothing.

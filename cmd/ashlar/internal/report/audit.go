@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -78,6 +79,8 @@ type Audit struct {
 	// ToBucket and ToPrefix are where a job copies or moves the objects of Bucket and Prefix to.
 	ToBucket string `json:"to_bucket,omitempty"`
 	ToPrefix string `json:"to_prefix,omitempty"`
+	// Undone is set if a restore is an undo. It has the senders whose changes that takes back.
+	Undone client.Sender `json:"undone,omitempty"`
 	// Address is that of the server that was added or removed.
 	Address string `json:"address,omitempty"`
 }
@@ -225,7 +228,7 @@ func AuditOf(r *pb.AuditRow) Audit {
 		Session: hex.EncodeToString(r.GetSession()), Bucket: r.GetBucket(), Prefix: r.GetPrefix(), Nodes: r.GetNodes(),
 		Upload: hex.EncodeToString(r.GetUpload()), AcceptLoss: r.GetAcceptLoss(), CriticalBlocks: r.GetCriticalBlocks(),
 		Key: r.GetKey(), ByKey: r.GetByKey(), ByCertificate: r.GetByCertificate(), ForKey: r.GetForKey(), Role: r.GetRole(),
-		Token: r.GetToken(), Address: r.GetAddress(), ToBucket: r.GetToBucket(),
+		Token: r.GetToken(), Address: r.GetAddress(), ToBucket: r.GetToBucket(), Undone: client.SenderFromWire(r.GetUndone()),
 		ToPrefix: r.GetToPrefix(), Changed: r.GetChanged(), Rule: r.GetRule(),
 		ByKeyName: r.GetByKeyName(), KeyName: r.GetKeyName(), ForAnonymous: r.GetForAnonymous(), ForLocalKey: r.GetForLocalKey(),
 	}

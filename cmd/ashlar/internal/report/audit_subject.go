@@ -141,6 +141,9 @@ func (r Audit) About(zone *time.Location) string {
 	if r.Address != "" {
 		parts = append(parts, "at "+text.SafeName(r.Address))
 	}
+	if r.Undone != nil {
+		parts = append(parts, "undoes the changes of "+SenderText(r.Undone))
+	}
 	if r.Upto != "" && r.ToBucket != "" {
 		parts = append(parts, "as of "+describeMoment(r.Upto, zone))
 	} else if r.Upto != "" {

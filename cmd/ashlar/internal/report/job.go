@@ -13,7 +13,7 @@ import (
 // Job describes a job; `ashlar job list` and `ashlar job show` print it.
 type Job struct {
 	ID string `json:"id"`
-	// Kind is "layout", "rebuild", "return", "rebalance", "drain", "delete", "copy", "move", "restore" or "fork";
+	// Kind is "layout", "rebuild", "return", "rebalance", "drain", "delete", "copy", "move", "restore", "undo" or "fork";
 	// State is "running", "done", "canceled" or "superseded".
 	Kind          string `json:"kind"`
 	State         string `json:"state"`
@@ -78,7 +78,7 @@ func (j Job) Purpose() string {
 		"rebuild": "makes copies again, because " + j.About, "return": "removes copies that are not needed any more, because " + j.About,
 		"drain":            "moves all copies off " + j.About,
 		protocol.JobDelete: "deletes " + j.About, protocol.JobCopy: "copies " + j.About,
-		protocol.JobMove: "moves " + j.About, protocol.JobRestore: "restores " + j.About,
+		protocol.JobMove: "moves " + j.About, protocol.JobRestore: "restores " + j.About, protocol.JobUndo: "undoes changes in " + j.About,
 		protocol.JobFork: "forks " + j.About, protocol.JobLifecycle: "applies the rules of " + j.About,
 	}[j.Kind], j.Kind+" "+j.About)
 }

@@ -87,8 +87,10 @@ type Restored struct {
 }
 
 // RestoreStep is a line of `ashlar snapshot restore --dry-run -o json`. Action is restore or delete.
+// `ashlar undo` adds stays and lost, and a Reason for what it does not take back.
 type RestoreStep struct {
 	Action string `json:"action"`
 	Name   string `json:"name"`
 	Size   int64  `json:"size"`
+	Reason string `json:"reason,omitempty"`
 }

@@ -20,8 +20,8 @@ func JobCommand(a *app.App) *cobra.Command {
 		Long: "A job is a long-running background operation. After a change of the layout, a sweep (rebalancing) moves\n" +
 			"the blocks to the nodes that the new layout chooses. A drain moves all blocks off a node. A delete, a\n" +
 			"copy and a move work on the objects of a prefix, after `ashlar rm -r`, `cp -r` and `mv -r`. A lifecycle\n" +
-			"job applies the rules of a bucket, a restore follows `ashlar snapshot restore`, and a fork\n" +
-			"`ashlar bucket fork`. The speeds and the remaining time are estimates of the leader.",
+			"job applies the rules of a bucket, a restore follows `ashlar snapshot restore`, an undo\n" +
+			"`ashlar undo`, and a fork `ashlar bucket fork`. The speeds and the remaining time are estimates of the leader.",
 	}
 	cmd.AddCommand(jobListCommand(a), jobShowCommand(a), jobCancelCommand(a))
 	return cmd

@@ -43,7 +43,8 @@ func LsCommand(a *app.App) *cobra.Command {
 			"--deleted lists the trash: all buckets with objects in the trash, or the objects in the trash of\n" +
 			"one bucket whose names begin with PREFIX. The newest version of each object comes first. For each\n" +
 			"version, ls shows how it came into the trash and until when it is kept.\n\n" +
-			"--versions lists the versions and delete markers of objects with their ids, the newest first.\n\n" +
+			"--versions lists the versions and delete markers of objects with their ids, the newest first.\n" +
+			"Operators, and the bucket's owner with the permission configure, also see who has stored each.\n\n" +
 			"--at lists the bucket as it was.\n" + cmdutil.MomentHelp,
 		Example: "  ashlar ls\n  ashlar ls -l docs/\n  ashlar ls -r src/go/ -o json\n  ashlar ls --deleted docs/\n  ashlar ls --versions docs/notes.txt\n  ashlar ls docs/ --at 2h",
 		Args:    cobra.MaximumNArgs(1),
@@ -86,7 +87,7 @@ func (f *lsFlags) list(ctx context.Context, a *app.App, o location.Object) error
 			defer cmdutil.NoteFormerTrash(ctx, a, c, o)
 		}
 		return printFound(ctx, a, c, o.Bucket,
-			c.ListDeleted(ctx, o.Bucket, cmdutil.WithFormer(f.former, client.WithPrefix(o.Key))...), printDeleted, f.deletedRow)
+			c.ListDeleted(ctx, o.Bucket, cmdutil.WithFormer(f.former, client.WithPrefix(o.Key), client.WithSenders())...), printDeleted, f.deletedRow)
 	}
 	if o.Bucket == "" {
 		return printFound(ctx, a, c, "", allBuckets(ctx, c), f.printEntry, f.entryRow)
@@ -96,7 +97,7 @@ func (f *lsFlags) list(ctx context.Context, a *app.App, o location.Object) error
 		opts = append(opts, client.WithDelimiter("/"))
 	}
 	if f.versions {
-		return printFound(ctx, a, c, o.Bucket, c.ListVersions(ctx, o.Bucket, opts...), printVersionEntry, versionRow)
+		return printFound(ctx, a, c, o.Bucket, c.ListVersions(ctx, o.Bucket, append(opts, client.WithSenders())...), printVersionEntry, versionRow)
 	}
 	at, err := f.at.ResolveVersion(ctx, a, c, o.Bucket)
 	if err != nil {
@@ -215,6 +216,6 @@ func (f *lsFlags) deletedRow(d client.DeletedObject) []string {
 	}
 	return []string{
 		text.Size(uint64(d.Size)), d.Version.String() + report.IDText(d.VersionID), d.Cause,
-		text.Time(d.Deleted.Local()), "until " + text.Time(d.Due.Local()), text.SafeName(d.Name),
+		text.Time(d.Deleted.Local()), "until " + text.Time(d.Due.Local()), senderCell(d.EndedBy), text.SafeName(d.Name),
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -39,7 +40,7 @@ func StatCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			object, err := c.Stat(cmd.Context(), o.Bucket, o.Key, client.WithVersionID(versionID), client.At(v))
+			object, err := c.Stat(cmd.Context(), o.Bucket, o.Key, client.WithVersionID(versionID), client.At(v), client.WithSenders())
 			if err != nil {
 				return at.ExplainMissing(cmd.Context(), c, o, err)
 			}
@@ -83,6 +84,12 @@ func statRows(o client.Object) [][]string {
 	}
 	if o.Owner != "" {
 		rows = append(rows, []string{"owner", cmdutil.OwnerText(o.Owner)})
+	}
+	if o.By != nil {
+		rows = append(rows, []string{"stored by", report.SenderText(o.By)})
+	}
+	if o.EndedBy != nil {
+		rows = append(rows, []string{"ended by", report.SenderText(o.EndedBy)})
 	}
 	for _, e := range o.ACL {
 		rows = append(rows, []string{"acl", e.Permission + " for " + text.SafeName(e.Grantee)})

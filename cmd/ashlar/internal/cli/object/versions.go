@@ -28,7 +28,7 @@ func printVersionEntry(a *app.App, e client.VersionEntry) error {
 
 func versionRow(e client.VersionEntry) []string {
 	if e.IsPrefix() {
-		return []string{"-", "-", "-", "-", text.SafeName(e.Prefix)}
+		return []string{"-", "-", "-", "-", "-", text.SafeName(e.Prefix)}
 	}
 	size, age := text.Size(uint64(e.Size)), "noncurrent"
 	if e.DeleteMarker {
@@ -37,8 +37,10 @@ func versionRow(e client.VersionEntry) []string {
 	if e.Latest {
 		age = "latest"
 	}
-	return []string{e.VersionID, age, size, text.Time(e.Modified.Local()), text.SafeName(e.Name)}
+	return []string{e.VersionID, age, size, text.Time(e.Modified.Local()), senderCell(e.By), text.SafeName(e.Name)}
 }
+
+func senderCell(s client.Sender) string { return cmp.Or(text.SafeName(s.String()), "-") }
 
 // removeVersions deletes versions and markers by their ids. The newest of each name goes last, and a name whose versions
 // cannot all go keeps a delete marker, so that readers never see an older version in its place.

@@ -49,7 +49,9 @@ type burst struct {
 	Began                 time.Time
 	Objects               uint64
 	About, Before, Review string
-	untilUnixMs           int64
+	// Undo leads to the preview of an undo from Began on. It is "" if there can be none.
+	Undo        string
+	untilUnixMs int64
 }
 
 // showChanges is the page for an attack. It reads all rows of the bucket, of which the audit log has a limited number.
@@ -64,7 +66,11 @@ func showChanges(r *web.Request) error {
 	if len(v.Senders) > maxSenders {
 		v.Senders, v.Unlisted = v.Senders[:maxSenders], len(v.Senders)-maxSenders
 	}
+	b, _ := r.Client.Bucket(r.Context(), v.Bucket) // A deleted bucket has rows too, and only a restore brings it back.
 	for _, s := range v.Senders {
+		if b.Versioning != client.VersioningOff || b.TrashKeep > 0 {
+			s.offerUndo()
+		}
 		if s.SenderKey() != "" && s.ForLocalKey == "" {
 			_, err := r.Admin.Key(r.Context(), s.SenderKey())
 			s.IsRevoked, s.IsOwn = errors.Is(err, client.ErrNotFound), s.SenderKey() == r.Who.Key.ID
@@ -110,6 +116,35 @@ func nameSender(a report.Audit) string {
 		return a.Actor.Owner + " " + a.Actor.Name + " " + a.Actor.Subject
 	}
 	return cmp.Or(a.SenderKey(), a.Rule, a.ByCertificate, a.From)
+}
+
+// nameForUndo returns the sender as an undo names it, or "".
+func (s *sender) nameForUndo() string {
+	switch {
+	case s.ForAnonymous:
+		return "anonymous"
+	case s.ForLocalKey != "":
+		return "local-key/" + s.ForLocalKey
+	case s.SenderKey() != "":
+		return s.SenderKey()
+	case s.Actor != nil:
+		return s.Actor.Name
+	case s.Rule != "":
+		return "lifecycle"
+	case s.ByCertificate != "":
+		return "certificate/" + s.ByCertificate[strings.LastIndexByte(s.ByCertificate, ' ')+1:] // its id, or else its role
+	}
+	return ""
+}
+
+func (s *sender) offerUndo() {
+	who := s.nameForUndo()
+	if who == "" || s.First == nil {
+		return
+	}
+	for _, b := range []*burst{s.First, s.Largest} {
+		b.Undo = web.BucketURL(s.Bucket, "/undo", "who", who, "at", b.Began.Format(time.RFC3339))
+	}
 }
 
 func (s *sender) add(found *pb.AuditRow, a report.Audit, untilUnixMs int64) {

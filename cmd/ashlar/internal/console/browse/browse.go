@@ -61,5 +61,7 @@ func Section() web.Section {
 		{Pattern: "POST /buckets/{bucket}/fork", Handle: forkBucket},
 		{Pattern: "GET /buckets/{bucket}/restore", Handle: previews.show},
 		{Pattern: "POST /buckets/{bucket}/restore", Handle: restorePrefix},
+		{Pattern: "GET /buckets/{bucket}/undo", Handle: previews.showUndo},
+		{Pattern: "POST /buckets/{bucket}/undo", Handle: undoChanges},
 	}}
 }

@@ -26,6 +26,8 @@ func (j jobRow) Doing() string {
 	switch {
 	case j.Copy == nil:
 		return "Deleting"
+	case j.Copy.Undo != nil:
+		return "Undoing changes in"
 	case j.Copy.Restore != nil:
 		return "Restoring"
 	case j.Copy.Fork != nil:
@@ -54,7 +56,8 @@ func (j jobRow) Total() uint64 {
 
 func (j jobRow) isComplete() bool {
 	lacks := j.Copy != nil && j.Copy.BucketReturn != nil && len(j.Copy.BucketReturn.Missing) > 0
-	return j.State == "done" && j.Kept+j.Failed() == 0 && !lacks
+	hasLosses := j.Copy != nil && j.Copy.Undo != nil && !j.Copy.Undo.IsLossless()
+	return j.State == "done" && j.Kept+j.Failed() == 0 && !lacks && !hasLosses
 }
 
 // hasFallenShort reports whether a job has ended without doing all its work.

@@ -106,7 +106,7 @@ func readObject(r *web.Request) (v objectView, err error) {
 		return v, err
 	}
 	which := []client.Option{client.WithVersionID(v.VersionID), client.At(v.Moment.Version)}
-	o, missing := r.Client.Stat(r.Context(), v.Bucket, v.Name, which...)
+	o, missing := r.Client.Stat(r.Context(), v.Bucket, v.Name, append(which, client.WithSenders())...)
 	switch {
 	case missing == nil:
 		v.Object = &o
@@ -135,7 +135,7 @@ func readObject(r *web.Request) (v objectView, err error) {
 func (v *objectView) readHistory(r *web.Request) error {
 	size := client.WithPageSize(web.PageRows + 1)
 	versions, more, err := web.TakePage(query.Versions(r.Context(), r.Client, v.Bucket,
-		v.Name, size, client.AcceptIncomplete(), client.StartAfterVersion(param(r, "after"), param(r, "after-version"))))
+		v.Name, size, client.AcceptIncomplete(), client.WithSenders(), client.StartAfterVersion(param(r, "after"), param(r, "after-version"))))
 	if err != nil && !isRefusal(err) {
 		return err
 	}
@@ -145,7 +145,7 @@ func (v *objectView) readHistory(r *web.Request) error {
 	if v.IsVersioned() || len(versions) > 1 || len(versions) == 1 && versions[0].VersionID != protocol.NullVersionID {
 		v.Versions = versions
 	}
-	for d, err := range r.Client.ListDeleted(r.Context(), v.Bucket, client.WithPrefix(v.Name), size) {
+	for d, err := range r.Client.ListDeleted(r.Context(), v.Bucket, client.WithPrefix(v.Name), size, client.WithSenders()) {
 		if err != nil && !isRefusal(err) {
 			return err
 		}

@@ -23,6 +23,8 @@ type place struct {
 	At       string
 	Snapshot string
 	Moment   client.Moment
+	// LaterStart is set if the Moment of an undo is later than the time that was asked for.
+	LaterStart string
 	// Moving is nil unless a part of the current objects is still in MinIO's folders.
 	Moving moving.Bucket
 }

@@ -1,0 +1,86 @@
+package query
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+var reasons = map[pb.RestoreStep_Reason]string{
+	pb.RestoreStep_CHANGED_BY_OTHER: "somebody else has changed it since",
+	pb.RestoreStep_TAGGED_BY_OTHER:  "somebody else has changed its tags or ACL since",
+	pb.RestoreStep_VERSION_GONE:     "the version to bring back was deleted, or has expired",
+	pb.RestoreStep_ATTRIBUTES:       "check its tags and ACL, whose old values are not kept",
+}
+
+// maxTrashDelay is how long after its creation a bucket may get its trash, for that to count as its beginning.
+const maxTrashDelay = time.Minute
+
+// ResolveSince is Resolve for the start of an undo, which lists missing versions name by name. A time before the bucket
+// existed becomes that of its beginning.
+func (m Moment) ResolveSince(ctx context.Context, c *client.Client, bucket string) (client.Moment, error) {
+	m.AcceptsIncomplete = true
+	found, err := m.Resolve(ctx, c, bucket)
+	found.Incomplete = ""
+	b, errBucket := c.Bucket(ctx, bucket)
+	if m.Date.IsZero() || errBucket != nil {
+		return found, err
+	}
+	isOfOwnVersions := pointintime.Is(found.Version) && !found.Imported // Imported ones can be older than their bucket.
+	if isOfOwnVersions && found.Time.Unix() < b.CreatedAt.Unix() {
+		found.Time = b.CreatedAt
+	}
+	if errors.Is(err, client.ErrBeyondHorizon) && b.TrashKeep > 0 {
+		if first, ok := findEmptyBeginning(ctx, c, b); ok && !m.Date.After(first.Time) {
+			return first, nil
+		}
+	}
+	return found, err
+}
+
+// findEmptyBeginning returns the oldest moment of a bucket's trash, if the bucket was new and empty then.
+func findEmptyBeginning(ctx context.Context, c *client.Client, b client.Bucket) (first client.Moment, ok bool) {
+	past, err := c.Past(ctx, b.Name)
+	if err != nil || past.HorizonTime.Sub(b.CreatedAt).Abs() > maxTrashDelay {
+		return first, false
+	}
+	for range c.List(ctx, b.Name, client.At(past.Horizon), client.WithPageSize(1)) {
+		return first, false
+	}
+	return client.Moment{Version: past.Horizon, Time: past.HorizonTime}, true
+}
+
+// DescribeLaterStart returns what the user must know if ResolveSince has found a later time than m, or "".
+func (m Moment) DescribeLaterStart(found client.Moment) string {
+	if found.Time.Unix() <= m.Date.Unix() {
+		return ""
+	}
+	return "the bucket was created after the time that you gave, so the undo begins with its creation, and covers no earlier bucket of that name"
+}
+
+// addUndone adds the counters of one page.
+func (p *RestorePlan) addUndone(page *client.UndoJob) {
+	if page == nil {
+		return
+	}
+	page.Stayed += p.Undo.Stayed
+	page.Lost += p.Undo.Lost
+	page.Retagged += p.Undo.Retagged
+	p.Undo = *page
+}
+
+// WarnOfPurges returns what the user of an undo must know if its senders have deleted versions by id.
+func WarnOfPurges(u client.UndoJob, bucket string) []string {
+	rows := "`ashlar audit --kind version-deleted --object " + bucket + "` lists them"
+	switch {
+	case u.PurgedForGood:
+		return []string{"the sender has deleted object versions of this bucket for good, so names may be missing that are not listed here; " + rows}
+	case u.PurgedToTrash:
+		return []string{"the sender has deleted object versions of this bucket, and noncurrent ones stay in the trash; " + rows}
+	}
+	return nil
+}

@@ -1,0 +1,26 @@
+package report
+
+import (
+	"strings"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/text"
+)
+
+// Undone is the last line of `ashlar undo -o json`.
+type Undone struct {
+	Restored
+	client.UndoJob
+}
+
+// SenderText names a sender with its ids, which tell apart keys that have had the same name.
+func SenderText(s client.Sender) string {
+	words := make([]string, len(s))
+	for i, n := range s {
+		words[i] = client.Sender{n}.String()
+		if n.ID != "" && n.Name != "" && n.ID != n.Name {
+			words[i] += " (" + n.ID + ")"
+		}
+	}
+	return text.SafeName(strings.Join(words, ", "))
+}
