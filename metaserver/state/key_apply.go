@@ -179,6 +179,7 @@ func (a *applier) addKey(id string, row *record.Key, keepMs uint64, kind pb.Audi
 	a.noteMakers(id, row)
 	a.noteForeignSecrets(id, row)
 	a.store(keyClientKey(id), row)
+	a.renameSender(id, row)
 	a.indexUserKey(id, row, 1)
 	if a.level() >= 3 && CheckNotRevoked(a, id) != nil {
 		a.delete(keyRevokedKey(id))

@@ -115,6 +115,7 @@ func (a *applier) changeKey(q *record.ImportKey, row *record.Key) *record.Result
 	}
 	a.cluster.KeyEnded = row.Version
 	a.store(keyClientKey(q.Id), row)
+	a.renameSender(q.Id, row)
 	a.auditKeyOf(kind, q.Id, row, a.describeRights(row)...)
 	return a.success()
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -12,14 +13,25 @@ import (
 // maxNamesakes bounds the ids that the error about an ambiguous name lists.
 const maxNamesakes = 8
 
-// readSender returns the sender with a number, or nil for 0.
+// onlyID, written before an id, keeps it from being taken for a name.
+const onlyID = "id/"
+
+// readSender returns the sender with a number, under its latest names, or nil for 0.
 func readSender(r Reader, number uint64) (*pb.Sender, error) {
 	if number == 0 {
 		return nil, nil
 	}
 	sender := &pb.Sender{}
-	_, err := load(r, keySender(number), sender)
-	return sender, err
+	if _, err := load(r, keySender(number), sender); err != nil {
+		return nil, err
+	}
+	for i, first := range sender.Names {
+		sender.Names[i] = &pb.SenderName{}
+		if _, err := load(r, keyInSenders(senderByID, first.Id), sender.Names[i]); err != nil {
+			return nil, err
+		}
+	}
+	return sender, nil
 }
 
 // AddSenders sets By and EndedBy in the descriptions of objects, versions, delete markers and trashed objects that were
@@ -54,17 +66,10 @@ func findDescribed(r Reader, info *pb.ObjectInfo) (*record.Object, error) {
 	return s.GetObject(), err
 }
 
-// resolveSender returns the sender that an id or a name stands for. It looks for a name among the senders of owner, and
-// then, with anyOwner, among all.
+// resolveSender returns the sender that an id or a name stands for. It refuses a word that can mean several, because
+// whoever makes a key can choose its name, and often its id.
 func resolveSender(r Reader, who, owner string, anyOwner bool) (*pb.SenderName, error) {
-	byID := &pb.SenderName{}
-	if found, err := load(r, keyInSenders(senderByID, who), byID); found || err != nil {
-		return byID, err
-	}
-	found, err := listNamesakes(r, keyInSenders(senderByName, who, owner, ""))
-	if len(found) == 0 && err == nil && anyOwner {
-		found, err = listNamesakes(r, keyInSenders(senderByName, who, ""))
-	}
+	found, err := findSenders(r, who, owner, anyOwner)
 	switch {
 	case err != nil:
 		return nil, err
@@ -76,10 +81,31 @@ func resolveSender(r Reader, who, owner string, anyOwner bool) (*pb.SenderName, 
 	}
 	var ids []string
 	for _, name := range found {
-		ids = append(ids, name.Id)
+		ids = append(ids, onlyID+name.Id)
 	}
 	return nil, protocol.Errorf(protocol.InvalidArgument,
-		"several senders have had the name %s, so nothing was done; give an id instead, such as %s", protocol.Quote(who), strings.Join(ids, " or "))
+		"several senders have had the name or the id %s, so nothing was done; give one of them, such as %s", protocol.Quote(who), strings.Join(ids, " or "))
+}
+
+// findSenders looks for a name among the senders of owner, and then, with anyOwner, among all. An id may be of any owner.
+func findSenders(r Reader, who, owner string, anyOwner bool) (found []*pb.SenderName, err error) {
+	id, isOnlyID := strings.CutPrefix(who, onlyID)
+	if !isOnlyID {
+		found, err = listNamesakes(r, keyInSenders(senderByName, who, owner, ""))
+	}
+	if !isOnlyID && len(found) == 0 && err == nil && anyOwner {
+		found, err = listNamesakes(r, keyInSenders(senderByName, who, ""))
+	}
+	if err != nil {
+		return nil, err
+	}
+	byID := &pb.SenderName{}
+	hasID, err := load(r, keyInSenders(senderByID, id), byID)
+	if hasID {
+		found = append(found, byID)
+	}
+	slices.SortStableFunc(found, func(x, y *pb.SenderName) int { return strings.Compare(x.Id, y.Id) })
+	return slices.CompactFunc(found, func(x, y *pb.SenderName) bool { return x.Id == y.Id }), err
 }
 
 func listNamesakes(r Reader, prefix []byte) (found []*pb.SenderName, err error) {

@@ -24,7 +24,7 @@ const senderLevel = 10
 const (
 	senderByNumber = 'n' // number uint64: pb.Sender
 	senderNumber   = 's' // what tells one sender from others: number uint64
-	senderByID     = 'i' // id: pb.SenderName
+	senderByID     = 'i' // id: pb.SenderName, the latest
 	senderByName   = 'w' // name 0x00 owner 0x00 id: pb.SenderName
 )
 
@@ -125,10 +125,22 @@ func (a *applier) sender() uint64 {
 	a.put(key, binary.BigEndian.AppendUint64(nil, a.asked.sender))
 	a.store(keySender(a.asked.sender), sender)
 	for _, name := range sender.Names {
-		a.store(keyInSenders(senderByID, name.Id), name)
-		a.store(keyInSenders(senderByName, name.Name, name.Owner, name.Id), name)
+		a.indexSenderName(name)
 	}
 	return a.asked.sender
+}
+
+// indexSenderName makes name the present one of its id. Earlier names still find the id.
+func (a *applier) indexSenderName(name *pb.SenderName) {
+	a.store(keyInSenders(senderByID, name.Id), name)
+	a.store(keyInSenders(senderByName, name.Name, name.Owner, name.Id), name)
+}
+
+// renameSender follows an import that has given a key, which may be a sender already, its name and its owner.
+func (a *applier) renameSender(id string, key *record.Key) {
+	if a.level() >= senderLevel && a.load(keyInSenders(senderByID, id), &pb.SenderName{}) {
+		a.indexSenderName(&pb.SenderName{Id: id, Name: key.Name, Owner: cmp.Or(key.Owner, protocol.DefaultOwner)})
+	}
 }
 
 func (a *applier) nameOrigin(o origin) (names []*pb.SenderName) {

@@ -117,6 +117,42 @@ func TestNamesOfOtherOwnersAreOnlyForOperators(t *testing.T) {
 	u.undo(at, "a DELETE", keyID("guest"))
 }
 
+func TestAnIDHidesNoName(t *testing.T) {
+	u := newUndoTest(t, withVersions)
+	u.send("", namedKeyCommand(keyID("own"), "backup-job"))
+	u.send("", importKeyCommand(&record.ImportKey{Id: "backup-job", Name: "decoy", Owner: "tenant", Grants: grantsPB("all:docs")}))
+	at := u.now()
+	u.put("own", "a", "1")
+	u.putAs("b", func(c *record.Command) { c.ByKey = "backup-job" })
+	u.wantRefused(protocol.InvalidArgument, "id/"+keyID("own"), at, "backup-job")
+	u.undo(at, "a DELETE", "id/"+keyID("own"))
+	u.undo(at, "b DELETE", "id/backup-job")
+}
+
+func TestASenderFollowsTheNameOfItsKey(t *testing.T) {
+	u := newUndoTest(t, withVersions)
+	id, grants := keyID("moved"), grantsPB("all:docs")
+	first := u.send("", importKeyCommand(&record.ImportKey{Id: id, Name: "old", Owner: "tenant", Grants: grants})).Version
+	at := u.now()
+	u.put("moved", "a", "1")
+	wantName := func(name string) {
+		t.Helper()
+		answer, err := state.ListVersions(u.table, &pb.VersionListRequest{Bucket: "docs"})
+		if err != nil || state.AddSenders(u.table, answer.Versions...) != nil || answer.Versions[0].By.Names[0].Name != name {
+			t.Fatal(answer, err)
+		}
+		if got := u.preview(at, name); got != "a DELETE" {
+			t.Fatalf("an undo of %s would be %q", name, got)
+		}
+	}
+	u.send("", importKeyCommand(&record.ImportKey{Id: id, Name: "new", Grants: grants, IfVersion: first}))
+	wantName("new")
+	u.send("", revokeKeyCommand(id))
+	u.send("", importKeyCommand(&record.ImportKey{Id: id, Name: "revived", Grants: grants, Revive: true}))
+	wantName("revived")
+	u.undo(at, "a DELETE", "new")
+}
+
 func TestSessionsAndRefusalsAddNoSenders(t *testing.T) {
 	u := newUndoTest(t, withVersions)
 	ci := identityID(identities.Role, "ci")
