@@ -170,6 +170,7 @@ func (c copier) testWaitingFork() {
 	}
 	c.deleteBucket("ledger")
 
+	c.run("bucket", "set", "ledger", "--copies", "3") // A name keeps only more copies than the cluster's default.
 	c.run("bucket", "fork", "cache", "ledger", "--no-wait")
 	job := "fork-" + c.awaitWaitingJob().String()
 	c.run("rm", "-r", "cache/")
