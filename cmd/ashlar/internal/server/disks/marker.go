@@ -35,6 +35,8 @@ type marker struct {
 	// OwnName is only set in the file, for a machine that is not named after its zone. The field "name" always
 	// has the zone.
 	OwnName string `json:"own_name,omitempty"`
+	// Written is only set in the extra copy (Remembered).
+	Written []string `json:"written,omitempty"`
 	Record
 }
 

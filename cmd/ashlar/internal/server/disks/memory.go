@@ -13,6 +13,8 @@ import (
 // Remembered is an extra copy of a machine record, kept outside the disks in the directory Config.Memory.
 type Remembered struct {
 	File string
+	// Written has the ids of the disks that have taken a marker in the folders which the record names.
+	Written []string
 	Record
 }
 
@@ -24,14 +26,14 @@ func Recall(dir string) (all []Remembered) {
 		path := filepath.Join(dir, f.Name())
 		m, err := readMarker(path)
 		if err == nil && filepath.Ext(path) == ".json" {
-			all = append(all, Remembered{path, m.Record})
+			all = append(all, Remembered{path, m.Written, m.Record})
 		}
 	}
 	return all
 }
 
 // remember saves r in dir, and deletes the records of machines whose folders now all belong to r.
-func (r Record) remember(dir string) error {
+func (r Record) remember(dir string, written []string) error {
 	if dir == "" || r.Cluster.IsZero() {
 		return nil
 	}
@@ -48,16 +50,17 @@ func (r Record) remember(dir string) error {
 			}
 		}
 	}
-	return r.write(filepath.Join(dir, r.Machine.String()+".json"), "")
+	return marker{Format: plainFormat, Written: written, Record: r}.save(filepath.Join(dir, r.Machine.String()+".json"))
 }
 
 // refuseLeftBehind refuses the original of a disk whose copy the machine has continued with, in another folder. A disk
-// that was only mounted elsewhere has the marker of that start.
+// that was only mounted elsewhere has the marker of that start, unless it was read-only then.
 func refuseLeftBehind(known []Folder, memories []Remembered) error {
 	for _, m := range memories {
 		for _, f := range known {
 			last := FindEntry(m.Disks, f.Marker.Disk)
-			if m.Machine != f.Marker.Machine || last == nil || m.Revision <= f.Marker.Revision {
+			isNewer := m.Machine == f.Marker.Machine && m.Revision > f.Marker.Revision
+			if !isNewer || last == nil || !slices.Contains(m.Written, last.ID) {
 				continue
 			}
 			if last.Path != f.Path && last.Path != f.Marker.Entry(f.Marker.Disk).Path {
@@ -67,10 +70,6 @@ func refuseLeftBehind(known []Folder, memories []Remembered) error {
 		}
 	}
 	return nil
-}
-
-func (r Record) write(path, disk string) error {
-	return marker{Format: plainFormat, Disk: disk, Record: r}.save(path)
 }
 
 // witnessSuffix ends the name of the witness's file, which is beside the machine record in Config.Memory.

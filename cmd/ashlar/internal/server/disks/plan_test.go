@@ -86,7 +86,7 @@ func TestPlan(t *testing.T) {
 	} {
 		var memories []Remembered
 		if c.remembered != nil {
-			memories = []Remembered{{"/memory.json", *c.remembered}}
+			memories = []Remembered{{File: "/memory.json", Record: *c.remembered}}
 		}
 		p, err := makePlan(c.folders, memories, c.format, c.lost)
 		if err != nil || c.refusal != "" {

@@ -33,9 +33,6 @@ func (s *Set) Rewrite(change func(*Record)) error {
 	if err != nil && hasChanged && !durable.IsReadOnly(err) {
 		return err
 	}
-	if err != nil { // No disk has the new revision, so each would look out of date when it is back in its folder.
-		r.Revision = s.Record().Revision
-	}
 	s.keepRecord(r)
 	return nil
 }
@@ -100,7 +97,13 @@ func (s *Set) keepRecord(r Record) {
 	s.mu.Lock()
 	s.record = r
 	s.mu.Unlock()
-	err := r.remember(s.cfg.Memory)
+	var written []string
+	for _, d := range s.All() {
+		if d.revision.Load() > 0 {
+			written = append(written, d.ID)
+		}
+	}
+	err := r.remember(s.cfg.Memory, written)
 	if err != nil {
 		s.warnsOfMemory.Do(func() {
 			s.log.Warn("the list of disks is kept only on the disks; if all are unmounted at a start, only "+
