@@ -16,12 +16,50 @@ import (
 // maxBucketLabels bounds how many labels of a host name are tried as the name of a bucket.
 const maxBucketLabels = 3
 
+// splitSignedPath is splitPath for an authenticated request, whose host may also be BUCKET before one of Config.Hosts.
+// Such a name may be the gateway's own, as gw1.s3.example.com is. So it counts only for a bucket of the caller's owner,
+// and no tenant can take the requests of another by creating one.
+func (q *request) splitSignedPath() (bucket, name string, err error) {
+	g := q.gateway
+	bucket, name = g.splitPath(q.http)
+	if len(g.cfg.Hosts) == 0 || g.cfg.Domain != "" || q.anonymous {
+		return bucket, name, nil
+	}
+	host := hostOf(q.http)
+	labels := cutLongestHost(host, g.cfg.Hosts)
+	if labels == "" || slices.Contains(g.cfg.Hosts, host) || checkOpenBucket(labels) != nil {
+		return bucket, name, nil
+	}
+	b, isCached := g.rows.Find(labels)
+	if !isCached {
+		b, err = g.describeBucket(asGateway(q.ctx()), labels)
+	}
+	exists, err := isFound(err)
+	if !exists || b.State == client.BucketAbsent || ownerOfBucket(b) != q.caller() {
+		return bucket, name, err
+	}
+	return labels, strings.TrimPrefix(q.http.URL.Path, "/"), nil
+}
+
+// cutLongestHost returns what precedes the longest of the names with which host ends, or "".
+func cutLongestHost(host string, names []string) (shortest string) {
+	for _, name := range names {
+		labels, found := strings.CutSuffix(host, "."+name)
+		isShorter := shortest == "" || len(labels) < len(shortest)
+		if found && isShorter {
+			shortest = labels
+		}
+	}
+	return shortest
+}
+
 // mayHaveBucketInHost reports whether the host name could be BUCKET.DOMAIN with an unknown domain.
 func (q *request) mayHaveBucketInHost() bool {
 	host := hostOf(q.http)
 	_, notAddress := netip.ParseAddr(host)
 	isKnown := strings.EqualFold(host, q.gateway.cfg.Domain) || slices.Contains(q.gateway.cfg.Hosts, host) || q.gateway.bucketInHost(host) != ""
-	return notAddress != nil && !isKnown && strings.Contains(host, ".") && !strings.HasPrefix(host, "s3.")
+	isRead := q.bucket != "" && q.bucket == cutLongestHost(host, q.gateway.cfg.Hosts)
+	return notAddress != nil && !isKnown && !isRead && strings.Contains(host, ".") && !strings.HasPrefix(host, "s3.")
 }
 
 // findBucketInHost returns the existing bucket with which the host name begins, or "". Only a client with a key may learn that.

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 )
 
@@ -55,6 +56,9 @@ func TestBucketBeforeAKnownHost(t *testing.T) {
 	for _, bucket := range []string{"photos", "logs", "inner", "gateway"} {
 		w.must(200, "PUT", "/"+bucket, "")
 	}
+	if _, err := w.c.CreateBucket(t.Context(), "tenants", client.BucketChange{Owner: new("eve")}); err != nil {
+		t.Fatal(err)
+	}
 	for _, c := range []struct{ host, path, stored string }{
 		{"photos.store.test:7480", "/logs/a", "/photos/logs/a"},
 		{"Photos.Inner.store.test", "/logs/b", "/photos/logs/b"},
@@ -62,7 +66,8 @@ func TestBucketBeforeAKnownHost(t *testing.T) {
 		// No bucket can take the requests for a name of the gateway, whether it knows that name or not.
 		{"inner.store.test", "/logs/d", "/logs/d"},
 		{"gateway.other.test", "/logs/e", "/logs/e"},
-		{"s3.store.test", "/logs/f", "/logs/f"},
+		{"gw1.store.test", "/logs/f", "/logs/f"},
+		{"tenants.store.test", "/logs/g", "/logs/g"},
 	} {
 		r := w.request("PUT", c.path, c.host)
 		r.Host = c.host
@@ -71,4 +76,9 @@ func TestBucketBeforeAKnownHost(t *testing.T) {
 		w.has(w.must(200, "GET", c.stored, ""), c.host)
 	}
 	w.must(404, "HEAD", "/logs/a", "")
+
+	r := w.request("GET", "/?list-type=2", "")
+	r.Host = "photos.store.test"
+	sign(r, w.key, time.Now(), "")
+	w.has(w.send(r), "<Key>logs/a</Key>")
 }

@@ -44,7 +44,9 @@ func (q *request) route() error {
 	if err := q.takeHoistedHeaders(); err != nil {
 		return err
 	}
-	q.bucket, q.name = q.gateway.splitPath(q.http)
+	if q.bucket, q.name, err = q.splitSignedPath(); err != nil {
+		return err
+	}
 	if err := q.adaptToMinIO(); err != nil {
 		return err
 	}
@@ -144,13 +146,6 @@ func (g *Gateway) bucketInHost(host string) string {
 			return ""
 		}
 	}
-	if slices.Contains(g.cfg.Hosts, host) {
-		return ""
-	}
-	// Only the form of the name counts. Otherwise whoever creates a bucket could redirect the requests of others.
-	if bucket := cutLongestHost(host, g.cfg.Hosts); bucket != "" && checkOpenBucket(bucket) == nil {
-		return bucket
-	}
 	labels, local := strings.CutSuffix(host, ".localhost")
 	if !local {
 		return ""
@@ -160,18 +155,6 @@ func (g *Gateway) bucketInHost(host string) string {
 		return labels[:max(at-1, 0)]
 	}
 	return labels
-}
-
-// cutLongestHost returns what precedes the longest of the names with which host ends, or "".
-func cutLongestHost(host string, names []string) (shortest string) {
-	for _, name := range names {
-		labels, found := strings.CutSuffix(host, "."+name)
-		isShorter := shortest == "" || len(labels) < len(shortest)
-		if found && isShorter {
-			shortest = labels
-		}
-	}
-	return shortest
 }
 
 // hostOf returns the host name of a request, in lower case and without the port.
