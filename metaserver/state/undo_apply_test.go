@@ -158,6 +158,30 @@ func TestUndoDoesNotGuessWhatMissingVersionsWere(t *testing.T) {
 	u.undo(at, "deleted STAYS VERSION_GONE, overwritten STAYS VERSION_GONE", "laptop")
 }
 
+func TestAWiderUndoReportsAMissingVersionThatTheFirstHasCopied(t *testing.T) {
+	u := newUndoTest(t, withVersions)
+	u.put("desk", "a", "old")
+	first := u.now()
+	copied := u.put("laptop", "a", "bad")
+	second := u.now()
+	u.put("laptop", "a", "worse")
+	u.undo(second, "a RESTORE", "laptop")
+	u.send("desk", purgeCommand("docs", "a", copied))
+	u.undo(first, "a STAYS VERSION_GONE", "laptop")
+}
+
+func TestUndoSparesTagsThatARestoreHasCopied(t *testing.T) {
+	forEachHistory(t, func(t *testing.T, u *undoTest) {
+		at := u.now()
+		u.put("laptop", "a", "new")
+		snapshot := u.send("operator", createSnapshotCommand("docs", "before", nil)).GetSnapshot().Snapshot.At
+		u.send("desk", retagCommand("docs", "a", "seen"))
+		u.remove("laptop", "a")
+		u.finish(u.send("operator", restoreCommand("docs", "", snapshot, &pb.Restore{})).Version, 9)
+		u.undo(at, "a STAYS TAGGED_BY_OTHER", "laptop")
+	})
+}
+
 func TestUndoOfPurgedMarkers(t *testing.T) {
 	for _, h := range []bucketHistory{withVersions, withBoth} {
 		u := newUndoTest(t, h)

@@ -108,6 +108,9 @@ func (w undoWalk) visitObject(p period) {
 	if !ended.IsZero() && wasDeleted {
 		w.judge(nameChange{Change: p.ended, asOf: p.endedAsOf})
 	}
+	if !w.isSkipped(VersionFromPB(p.begun.Version)) {
+		w.SkipTo = nil // A restore has copied this object, also with tags from after its restore point.
+	}
 	for _, c := range slices.Backward(p.object.Retagged) {
 		at := VersionFromPB(c.Version)
 		isAfterEnd := !ended.IsZero() && ended.Less(at)
@@ -128,7 +131,7 @@ func (w undoWalk) checkLink(p period) {
 	isMissing := lacksObject || !isLinked && w.wouldGoPast(p)
 	switch {
 	case w.IsDone || !w.history.byVersions || !isMissing || w.isSkipped(ended) || !w.step.m.enforces(UndoNeedsLink):
-	case !w.HasChosen:
+	case w.Obstacle == pb.RestoreStep_NONE:
 		w.giveUp()
 	default:
 		w.SkipTo = nil

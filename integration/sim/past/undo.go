@@ -263,6 +263,9 @@ func (w *undoWorld) noteEvents(c *record.Command) {
 			for !events[e.follows].isBefore(at) {
 				e.follows--
 			}
+			for e.follows < last && events[e.follows+1].isTag { // Snapshots keep no old tags.
+				e.follows++
+			}
 		}
 		if isUndo {
 			e.follows = w.checkChange(name, after)
