@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -16,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -255,6 +257,9 @@ func (s *limitedStore) flood(ports []floodedPort, count int, textFor func(floode
 			sending.Go(func() {
 				for i := 0; i < count/senders && s.isRunning(); i++ {
 					conn, err := net.DialTimeout("tcp", port.address, wait.Limit)
+					if errors.Is(err, syscall.ECONNRESET) {
+						continue
+					}
 					if err != nil {
 						s.t.Errorf("connect: %v", err)
 						return
