@@ -155,7 +155,7 @@ const (
 	addsDisk       = "to add a disk, start `ashlar server` again with one more folder, or `ashlar blockserver` with one more --data"
 	addsMachine    = "`ashlar token create --machine` prints the command that adds a machine"
 	showsSpace     = "`ashlar status` shows the free space, `ashlar node list` that of each node, and `ashlar du` what the buckets use"
-	showsLogin     = "`ashlar config view --resolved` shows the login, certificate or key that commands use, and `ashlar key show ID` what a key may do"
+	showsLogin     = "`ashlar config view --resolved` shows in its rows tls-cert and use-key how commands log in, and `ashlar key show ID` what a key may do"
 	removesDisk    = "`ashlar node drain N` moves the data off a disk that works, and `ashlar doctor` prints the steps for one that has failed"
 
 	listsMetaservers  = "`ashlar member list` lists the metaservers"

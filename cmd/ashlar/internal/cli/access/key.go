@@ -337,7 +337,7 @@ func rotateKey(ctx context.Context, a *app.App, c *admin.Client, id string, keep
 	resp, err := c.RotateKey(ctx, id, keepOld)
 	if ends := before.GetOldSecretEndsUnixMs(); err == nil && ends > 0 {
 		a.Screen.Notef("ashlar: warning: the secret from before the previous rotation has expired now, and not at %s. "+
-			"If programs still need it, `ashlar key import --replace` makes it the key's secret again", dateText(ends))
+			"If programs still need it, restore it with `ashlar key import --replace`, and repeat the key's name and permissions there", dateText(ends))
 	}
 	return resp, err
 }
