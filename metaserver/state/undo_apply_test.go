@@ -158,6 +158,22 @@ func TestUndoDoesNotGuessWhatMissingVersionsWere(t *testing.T) {
 	u.undo(at, "deleted STAYS VERSION_GONE, overwritten STAYS VERSION_GONE", "laptop")
 }
 
+func TestUndoDoesNotGuessWhatFollowedAnEarlierUndo(t *testing.T) {
+	u := newUndoTest(t, withVersions)
+	u.put("desk", "a", "old")
+	first := u.now()
+	u.remove("laptop", "a")
+	second := u.now()
+	u.put("laptop", "a", "bad")
+	u.undo(second, "a DELETE", "laptop")
+	ids := []string{u.put("desk", "a", "new"), u.remove("desk", "a")}
+	u.put("laptop", "a", "bad")
+	for _, id := range ids {
+		u.send("desk", purgeCommand("docs", "a", id))
+	}
+	u.undo(first, "a STAYS VERSION_GONE", "laptop")
+}
+
 func TestAWiderUndoReportsAMissingVersionThatTheFirstHasCopied(t *testing.T) {
 	u := newUndoTest(t, withVersions)
 	u.put("desk", "a", "old")

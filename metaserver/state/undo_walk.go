@@ -142,16 +142,17 @@ func (w undoWalk) checkLink(p period) {
 // wouldGoPast reports whether the last delete that p knows of would not stop the walk. A missing version after p may be
 // somebody else's, and would stop it.
 func (w undoWalk) wouldGoPast(p period) bool {
-	last := p.ended
+	last, asOf := p.ended, p.endedAsOf
 	switch {
 	case p.object == nil:
 		return false
 	case p.object.DeleteMarker && w.deletesNothing(p):
 		return true
 	case p.object.DeleteMarker:
-		last = p.begun
+		last, asOf = p.begun, p.asOf
 	}
-	return !w.step.isOld(last) && w.step.isTheirs(last.By)
+	isPassed := asOf != nil || w.step.isTheirs(last.By)
+	return isPassed && !w.step.isOld(last)
 }
 
 func (w undoWalk) judge(c nameChange) {
