@@ -192,6 +192,8 @@ func (u *undoRun) printResult(out report.Undone, since client.Moment) error {
 		return screen.PrintJSONLine(out)
 	case u.dryRun:
 		screen.Printf("dry run, nothing was changed; the result of undoing the changes %s would be: %s\n", what, undoneText(out))
+	case out.Undo == "" && (out.Stayed > 0 || !out.IsLossless()):
+		screen.Printf("nothing was changed: the remaining changes %s cannot be taken back\n", what)
 	case out.Undo == "":
 		screen.Printf("nothing was changed: no change %s is left to take back; if you expected one, choose an earlier time\n", what)
 	default:
