@@ -10,7 +10,7 @@ import (
 
 // Undo says what UndoPrefix takes back.
 type Undo struct {
-	// Who has the ids or the names of the senders, as in SenderName.
+	// Who has the ids or the names of the senders, as in SenderName. An id after "id/" is never taken for a name.
 	Who []string
 	// Snapshot is the name of a snapshot to take just before the job begins. If it is empty, none is taken.
 	Snapshot string

@@ -12,10 +12,10 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// findUndoLink returns the link to the undo of a sender whose name begins with who.
+// findUndoLink returns the link to the undo of a sender whose id begins with who.
 func findUndoLink(t *testing.T, page *consoletest.Page, who string) string {
 	t.Helper()
-	found := regexp.MustCompile(`href="([^"]*/undo\?[^"]*who=` + who + `[^"]*)"`).FindStringSubmatch(page.Body)
+	found := regexp.MustCompile(`href="([^"]*/undo\?[^"]*who=id%2F` + who + `[^"]*)"`).FindStringSubmatch(page.Body)
 	if found == nil {
 		t.Fatalf("no undo is offered for %s: %s", who, page.Text())
 	}

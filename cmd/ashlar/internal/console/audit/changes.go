@@ -118,21 +118,21 @@ func nameSender(a report.Audit) string {
 	return cmp.Or(a.SenderKey(), a.Rule, a.ByCertificate, a.From)
 }
 
-// nameForUndo returns the sender as an undo names it, or "".
+// nameForUndo returns the sender as an undo names it, or "". It prefers ids, because a key can have any name.
 func (s *sender) nameForUndo() string {
 	switch {
 	case s.ForAnonymous:
-		return "anonymous"
+		return "id/anonymous"
 	case s.ForLocalKey != "":
-		return "local-key/" + s.ForLocalKey
+		return "id/local-key/" + s.ForLocalKey
 	case s.SenderKey() != "":
-		return s.SenderKey()
+		return "id/" + s.SenderKey()
 	case s.Actor != nil:
 		return s.Actor.Name
 	case s.Rule != "":
-		return "lifecycle"
+		return "id/lifecycle"
 	case s.ByCertificate != "":
-		return "certificate/" + s.ByCertificate[strings.LastIndexByte(s.ByCertificate, ' ')+1:] // its id, or else its role
+		return "id/certificate/" + s.ByCertificate[strings.LastIndexByte(s.ByCertificate, ' ')+1:] // its id, or else its role
 	}
 	return ""
 }
