@@ -103,6 +103,11 @@ import (
 //	   events name the client of a gateway (feed_write.go)
 //	   a deleted bucket leaves no weak redundancy to its name (bucket_codewrites.go)
 //	   versions of a name that the restore of a deleted bucket has not finished cannot be deleted by id (version_restore.go)
+//	   two machines are a mirror (cluster_mirror.go), and a commit reuses no garbage that only one of them has (block_prepare.go)
+//	   objects name their senders (sender_record.go), and buckets those who have removed versions (version_gaps.go)
+//	   an undo takes back the changes of some senders (undo_apply.go), and a restore records what it went back to (prefix_copy.go)
+//	   a node that replaces another one gets its slots (layout_basis.go)
+//	   the audit rows of new and changed keys list their rights (identity_keys.go)
 const FeatureLevel = 10
 
 // Level returns the current feature level; 0 before Bootstrap.
