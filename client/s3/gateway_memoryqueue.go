@@ -9,6 +9,7 @@ import (
 
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
+	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
 )
 
 const (
@@ -49,6 +50,11 @@ func (m *memoryQueue) await(ctx context.Context, c charge) error {
 		return err
 	}
 	defer m.places.Give(c.sender, 1)
+	conn := connlimit.Of(ctx)
+	if err := conn.Enqueue(); err != nil {
+		return err
+	}
+	defer conn.Dequeue()
 	w := &waiter{c, make(chan struct{})}
 	m.mu.Lock()
 	m.waiting = append(m.waiting, w)

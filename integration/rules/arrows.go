@@ -182,7 +182,7 @@ var rooms = []room{
 	{"internal/backup/fingerprint", []string{"protocol", "protocol/pb"}},
 	{"internal/cluster/splitbrain", []string{"internal/cluster/pbversion", "protocol", "protocol/pb"}},
 	{"internal/cluster/pbversion", []string{"protocol", "protocol/pb"}},
-	{"internal/pacing/ratelimit", []string{"protocol", "protocol/pb", "protocol/rpc"}},
+	{"internal/pacing/ratelimit", []string{"protocol", "protocol/pb", "protocol/rpc", "protocol/rpc/connlimit"}},
 	{"internal/pacing/outage", []string{"protocol", "protocol/pb", "protocol/rpc"}},
 	{"internal/s3/s3event", []string{"protocol", "protocol/pb"}},
 	{"internal/security/setupkey", []string{"protocol", "protocol/access"}},

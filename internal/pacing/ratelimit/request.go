@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
+	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
 )
 
 const (
@@ -93,6 +94,12 @@ func (r *Request) Admit() error {
 	if len(limits) == 0 {
 		return nil
 	}
+	conn := connlimit.Of(r.ctx)
+	if conn.Enqueue() != nil { // There is no memory to wait, but the request may not have to.
+		_, err := r.tryAdmit(t, limits, 0)
+		return err
+	}
+	defer conn.Dequeue()
 	var delay time.Duration
 	if err := r.retry(holderOf(limits), func(left time.Duration) (err error) {
 		delay, err = r.tryAdmit(t, limits, left)

@@ -46,6 +46,9 @@ type Limiter struct {
 	refused uint64
 	// stopping: the server takes no more connections.
 	stopping atomic.Bool
+
+	// admitted is the memory of the admitted requests, in bytes. process.mu guards it.
+	admitted int64
 }
 
 // New returns a Limiter that allows most connections in total, and perAddress from one IP address.
@@ -67,8 +70,9 @@ type Conn struct {
 	// stays exempts a provisionally accepted connection from eviction, because it belongs to a server or an operator.
 	// Limiter.mu guards it.
 	stays bool
-	// charge and place are guarded by process.mu. place is nil unless the connection is counted.
+	// charge, port and place are guarded by process.mu. place is nil unless the connection is counted.
 	charge charge
+	port   *Limiter
 	place  *list.Element
 }
 
@@ -121,7 +125,7 @@ func (l *Limiter) Add(c *Conn) bool {
 		return l.addGuest(c)
 	}
 	l.count(c)
-	process.add(c)
+	process.add(c, l)
 	return true
 }
 
@@ -162,7 +166,7 @@ func (l *Limiter) addGuest(c *Conn) bool {
 		return false
 	}
 	l.guests[c] = true
-	process.add(c)
+	process.add(c, l)
 	return true
 }
 

@@ -16,6 +16,9 @@ const (
 	connMemory = 64 << 10
 	// fairness is how much one address may have, as a multiple of what remains free.
 	fairness = 7
+	// portMinimum is the memory that the admitted requests of a port may always have. So operators and monitoring reach a
+	// server that is overloaded on another port.
+	portMinimum = 8 * connMemory
 )
 
 // process counts the memory of the connections of all Limiters.
@@ -23,8 +26,11 @@ var process = budget{of: map[netip.Addr]int64{}}
 
 // budget keeps connections within memlimit's share for them.
 //
-// Admitted requests may have three quarters of it, and large requests half. So a new connection always finds memory,
-// because it can evict those that are idle or whose request is incomplete.
+// Admitted requests may have three quarters of it, large requests half, and queued requests half. So a new connection
+// finds memory, because it can evict those that are idle or whose request is incomplete.
+//
+// Requests of servers and finished responses cannot be refused, so they may exceed these shares. Connections without an
+// admitted request keep an eighth even then, or the server would close each new one and look dead.
 type budget struct {
 	mu             sync.Mutex
 	used, admitted usage
@@ -34,8 +40,8 @@ type budget struct {
 	conns list.List
 }
 
-// usage has the bytes of some connections, and of those among them with a large request.
-type usage struct{ all, large int64 }
+// usage has the bytes of some connections, and of those among them with a large or a queued request.
+type usage struct{ all, large, queued int64 }
 
 // charge is what a connection counts for.
 type charge struct {
@@ -45,10 +51,12 @@ type charge struct {
 	isAdmitted, isTrusted bool
 	// isCovered means that another budget counts connMemory.
 	isCovered bool
+	// isQueued is set between Enqueue and Dequeue.
+	isQueued bool
 }
 
 func (c charge) size() int64 {
-	if c.isCovered {
+	if c.isCovered && !c.isQueued {
 		return c.request
 	}
 	return c.request + connMemory
@@ -61,6 +69,9 @@ func (u *usage) add(c charge, n int64) {
 	if c.isLarge() {
 		u.large += n
 	}
+	if c.isQueued {
+		u.queued += n
+	}
 }
 
 // count adds the charge of c to the sums, or subtracts it if sign is -1. The caller holds mu.
@@ -71,16 +82,17 @@ func (b *budget) count(c *Conn, sign int64) {
 		return
 	}
 	b.admitted.add(c.charge, n)
+	c.port.admitted += n
 	b.of[c.source()] += n
 	if b.of[c.source()] == 0 {
 		delete(b.of, c.source())
 	}
 }
 
-func (b *budget) add(c *Conn) {
+func (b *budget) add(c *Conn, port *Limiter) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	c.place = b.conns.PushBack(c)
+	c.port, c.place = port, b.conns.PushBack(c)
 	b.count(c, 1)
 	b.evict()
 }
@@ -129,7 +141,14 @@ func (b *budget) change(c *Conn, mayRefuse bool, edit func(*charge)) (err error)
 // checkShare returns an error unless the charge of c fits. The caller holds mu, and c is not counted.
 func (b *budget) checkShare(c *Conn) error {
 	limit, size := memlimit.Current().Connections(), c.charge.size()
+	isSmallAndTrusted := c.charge.isTrusted && !c.charge.isLarge()
+	if isSmallAndTrusted || c.port.admitted+size <= portMinimum {
+		return nil
+	}
 	free := limit/4*3 - b.admitted.all
+	if c.charge.isQueued {
+		free = min(free, limit/2-b.admitted.queued)
+	}
 	if c.charge.isLarge() {
 		free = min(free, limit/2-b.admitted.large)
 	}
@@ -154,14 +173,15 @@ func errNoMemory() error {
 // evict closes connections without an admitted request until the rest fit. The caller holds mu.
 func (b *budget) evict() {
 	limit := memlimit.Current().Connections()
+	most := max(limit, b.admitted.all+limit/8)
 	for at := b.conns.Front(); at != nil; {
 		hasTooManyLarge := b.used.large > limit/2
-		if !hasTooManyLarge && b.used.all <= limit {
+		if !hasTooManyLarge && b.used.all <= most {
 			return
 		}
 		c := at.Value.(*Conn)
 		at = at.Next()
-		helps := c.charge.isLarge() || b.used.all > limit
+		helps := c.charge.isLarge() || b.used.all > most
 		if helps && !c.charge.isAdmitted {
 			c.abort()
 			b.forget(c)
@@ -189,6 +209,22 @@ func (c *Conn) Count(n int) {
 func (c *Conn) SetCovered(isCovered bool) {
 	if c != nil {
 		_ = process.change(c, false, func(to *charge) { to.isCovered = isCovered })
+	}
+}
+
+// Enqueue must precede a wait of the admitted request of c for another limit, and Dequeue must follow it. The error is
+// Busy if so many wait that they would lock out the requests that need not.
+func (c *Conn) Enqueue() error {
+	if c == nil {
+		return nil
+	}
+	return process.change(c, true, func(to *charge) { to.isQueued = true })
+}
+
+// Dequeue undoes Enqueue.
+func (c *Conn) Dequeue() {
+	if c != nil {
+		_ = process.change(c, false, func(to *charge) { to.isQueued = false })
 	}
 }
 

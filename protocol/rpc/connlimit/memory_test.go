@@ -164,3 +164,57 @@ func TestUnfinishedHeadersCount(t *testing.T) {
 		t.Errorf("the older, ordinary request: %v, %v", response, err)
 	}
 }
+
+// fillPort admits requests from many addresses until no other fits.
+func fillPort(t *testing.T, l *Limiter) {
+	for host := range byte(100) {
+		for l.Admit(connect(t, l, host)) == nil {
+		}
+	}
+}
+
+func TestBusyPortLeavesMemoryForOtherPorts(t *testing.T) {
+	limit := limitMemory(t)
+	busy, admin := New(1<<20, 1<<20), New(1<<20, 1<<20)
+	fillPort(t, busy)
+	operator := connect(t, admin, 0)
+	if err := errors.Join(admin.Admit(operator), operator.Reserve(4<<10)); err != nil {
+		t.Errorf("a request on another port: %v", err)
+	}
+	fillPort(t, admin)
+	if process.admitted.all > limit/4*3+portMinimum {
+		t.Errorf("admitted requests have %d of %d bytes", process.admitted.all, limit)
+	}
+}
+
+func TestServerStaysReachableAboveItsShare(t *testing.T) {
+	limit := limitMemory(t)
+	for name, exceed := range map[string]func(*Limiter){
+		"requests of gateways": func(l *Limiter) {
+			for range limit / connMemory {
+				l.Keep(connect(t, l, 1))
+			}
+		},
+		"large responses": func(l *Limiter) {
+			c := connect(t, l, 1)
+			_ = l.Admit(c)
+			c.Count(int(limit))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := New(1<<20, 1<<20)
+			exceed(l)
+			healthCheck, heartbeat := connect(t, l, 2), connect(t, l, 2)
+			l.Keep(heartbeat)
+			if err := heartbeat.Reserve(4 << 10); err != nil || isClosed(healthCheck) {
+				t.Errorf("the heartbeat gets %v; the health check was closed: %v", err, isClosed(healthCheck))
+			}
+			for range limit / 8 / connMemory {
+				connect(t, l, 3)
+			}
+			if !isClosed(healthCheck) {
+				t.Error("idle connections have more than an eighth")
+			}
+		})
+	}
+}
