@@ -33,8 +33,9 @@ import (
 
 const (
 	locksFolder = WorkFolder + "/locks"
-	// renewLockAfter is a small part of the 15 minutes for which S3 accepts a signature.
-	renewLockAfter = 2 * time.Minute
+	// signatureLifetime is how long S3 accepts a signature.
+	signatureLifetime = 15 * time.Minute
+	renewLockAfter    = 2 * time.Minute
 )
 
 // lock is the lock of one run on an S3 target.
@@ -111,9 +112,12 @@ func (l *lock) take(ctx context.Context) error {
 	return l.renew(ctx)
 }
 
+// isFenced trusts a refusal only if this machine also finds the date too old. A store may have one gateway with a wrong
+// clock, and it refuses a date in the future with the same code.
 func (l *lock) isFenced(ctx context.Context, name string) bool {
 	date, isDated := dateOfLock(name)
-	return isDated && l.plain.client.RefusesDate(ctx, l.plain.bucket, l.plain.prefix+name, date)
+	isOld := isDated && l.now().Sub(date) > signatureLifetime
+	return isOld && l.plain.client.RefusesDate(ctx, l.plain.bucket, l.plain.prefix+name, date)
 }
 
 // lockLocally returns the id of this machine's previous run. It returns none if there is no usable state folder, as in
@@ -182,20 +186,23 @@ func (l *lock) removeObjects(ctx context.Context, kept string) error {
 func (l *lock) findSigningDate(ctx context.Context) (time.Time, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	date, isLocked := dateOfLock(l.confirmed)
-	if !isLocked {
-		return l.now(), nil
+	// A renewal that has waited out an outage ends with an old date, and needs another.
+	for {
+		date, isLocked := dateOfLock(l.confirmed)
+		if !isLocked {
+			return l.now(), nil
+		}
+		if l.now().Sub(date).Abs() < renewLockAfter {
+			return date, nil
+		}
+		// A run that was replaced must not disturb its successor with a lock object.
+		if err := l.checkKept(ctx); err != nil {
+			return time.Time{}, err
+		}
+		if err := l.renew(ctx); err != nil {
+			return time.Time{}, err
+		}
 	}
-	if l.now().Sub(date).Abs() < renewLockAfter {
-		return date, nil
-	}
-	// A run that was replaced must not disturb its successor with a lock object.
-	err := l.checkKept(ctx)
-	if err == nil {
-		err = l.renew(ctx)
-	}
-	date, _ = dateOfLock(l.confirmed)
-	return date, err
 }
 
 // keepRenewing keeps the lock also while the run sends nothing to the target.

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -105,14 +107,15 @@ func TestAStoreThatCopiesNoParts(t *testing.T) {
 // TestTheStoreFencesASilentRun: the run's clock is ten minutes behind at first, so that the store's can pass the
 // limit of its signatures and still accept those of the present.
 func TestTheStoreFencesASilentRun(t *testing.T) {
-	var storeAhead, runBehind atomic.Int64
-	endpoint := startGateway(t, func() time.Time { return time.Now().Add(time.Duration(storeAhead.Load())) })
+	var ofStore, ofRun shiftedClock
+	endpoint := startGateway(t, ofStore.now)
 	ctx, next := t.Context(), newStore(t, endpoint, "")
+	next.lock.now = ofStore.now
 	begin := func() *store {
 		s := newStore(t, endpoint, "")
-		storeAhead.Store(0)
-		runBehind.Store(int64(10 * time.Minute))
-		s.lock.now = func() time.Time { return time.Now().Add(-time.Duration(runBehind.Load())) }
+		ofStore.shift(0)
+		ofRun.shift(-10 * time.Minute)
+		s.lock.now = ofRun.now
 		expect(t, s.Lock(ctx), nil)
 		expect(t, next.Lock(ctx), ErrLocked)
 		return s
@@ -120,21 +123,21 @@ func TestTheStoreFencesASilentRun(t *testing.T) {
 
 	// A run that renews its lock keeps it.
 	live := begin()
-	runBehind.Store(0)
-	storeAhead.Store(int64(10 * time.Minute))
+	ofRun.shift(0)
+	ofStore.shift(10 * time.Minute)
 	expect(t, put(t, live, "a", "of the live run"), nil)
 	expect(t, next.Lock(ctx), ErrLocked)
 	expect(t, live.Close(), nil)
 	expectNames(t, next, WorkFolder)
 
 	frozen := begin()
-	storeAhead.Store(int64(10 * time.Minute))
+	ofStore.shift(10 * time.Minute)
 	expect(t, next.Lock(ctx), nil)
 	// If its clock has stood still, the store refuses it. Otherwise it finds out by itself, also after the successor's end.
 	if err := put(t, frozen, "a", "too late"); err == nil || !strings.Contains(err.Error(), remote.CodeOfWrongDate) {
 		t.Errorf("a put with the old date: %v", err)
 	}
-	runBehind.Store(0)
+	ofRun.shift(0)
 	expect(t, put(t, frozen, "a", "too late"), ErrLocked)
 	expect(t, next.Close(), nil)
 	expect(t, frozen.Remove(ctx, "a"), ErrLocked)
@@ -145,6 +148,52 @@ func TestTheStoreFencesASilentRun(t *testing.T) {
 	// A run of 0.9 signs with the present date.
 	expect(t, next.writer.Put(ctx, next.prefix+locksFolder+"/UNDATED", "", []byte("0.9")), nil)
 	expect(t, next.Lock(ctx), ErrLocked)
+}
+
+// shiftedClock is the wall clock with an offset.
+type shiftedClock struct{ offset atomic.Int64 }
+
+func (c *shiftedClock) now() time.Time             { return time.Now().Add(time.Duration(c.offset.Load())) }
+func (c *shiftedClock) shift(offset time.Duration) { c.offset.Store(int64(offset)) }
+
+// One gateway of a store may refuse the date of a live run, while the others accept it.
+func TestAGatewayWithAWrongClockFencesNobody(t *testing.T) {
+	var ofGateway, ofRun shiftedClock
+	endpoint := startGateway(t, ofGateway.now)
+	live, next := newStore(t, endpoint, ""), newStore(t, endpoint, "")
+	live.lock.now = ofRun.now
+	for _, sign := range []time.Duration{1, -1} {
+		ofRun.shift(-sign * 6 * time.Minute)
+		expect(t, live.Lock(t.Context()), nil)
+		ofGateway.shift(sign * 10 * time.Minute)
+		expect(t, next.Lock(t.Context()), ErrLocked)
+		ofGateway.shift(0)
+		expect(t, live.Sync(t.Context()), nil)
+		expect(t, live.lock.release(), nil)
+	}
+}
+
+func TestARunOutlastsAnOutageDuringARenewal(t *testing.T) {
+	var ofStore, ofRun shiftedClock
+	var isOutageDue atomic.Bool
+	gateway, err := url.Parse(startGateway(t, ofStore.now))
+	expect(t, err, nil)
+	proxy := httputil.NewSingleHostReverseProxy(gateway)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut && isOutageDue.Swap(false) {
+			ofStore.shift(10 * time.Minute)
+			ofRun.shift(10 * time.Minute)
+		}
+		proxy.ServeHTTP(w, r)
+	}))
+	t.Cleanup(server.Close)
+	s := newStore(t, server.URL, "")
+	s.lock.now = ofRun.now
+	ofRun.shift(-13 * time.Minute)
+	expect(t, s.Lock(t.Context()), nil)
+	ofRun.shift(-10 * time.Minute)
+	isOutageDue.Store(true)
+	expect(t, put(t, s, "a", "after the outage"), nil)
 }
 
 func TestFailuresOfAStore(t *testing.T) {
