@@ -323,12 +323,21 @@ func (q *request) overrideHeaders() error {
 		if !found {
 			continue
 		}
-		if q.anonymous && !q.isLikeMinIO { // adaptQuery has left only what is harmless.
+		if q.anonymous && !q.isLikeMinIO {
 			return refuse("InvalidRequest", "only a signed request can override response headers; sign it, or remove the response-* parameters")
 		}
-		q.response.Header().Set(header, values[0])
+		if !q.anonymous || asksForDownload(header, values[0]) {
+			q.response.Header().Set(header, values[0])
+		}
 	}
 	return nil
+}
+
+// asksForDownload reports whether an override makes browsers save the object. Any other could turn a public object
+// into a web page, also "attachment=x", which browsers read as inline.
+func asksForDownload(header, value string) bool {
+	disposition, _, _ := strings.Cut(value, ";")
+	return header == "Content-Disposition" && strings.EqualFold(strings.Trim(disposition, " "), "attachment")
 }
 
 // explainMissing tells a missing bucket from a missing object. The response to HEAD is the same for both.

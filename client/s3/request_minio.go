@@ -20,9 +20,8 @@ import (
 // not know of it. integration/miniowire compares the result with a real MinIO.
 
 const (
-	dispositionParameter = "response-content-disposition"
-	contentHashHeader    = "X-Amz-Content-Sha256"
-	hashOfNothing        = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+	contentHashHeader = "X-Amz-Content-Sha256"
+	hashOfNothing     = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 )
 
 // findDialect sets q.isLikeMinIO. That depends on the gateway and the cluster, but never on the key, because a name
@@ -144,11 +143,6 @@ func (q *request) adaptQuery(isRead bool) {
 		case isV2 && name == "Expires": // It belongs to the signature.
 		case isV2 && (overridable[lower] != "" || header == "Content-Type"):
 			// Version 2 signs these only in S3's form. In another, whoever has the URL could add them.
-		case overridable[lower] != "" && q.anonymous:
-			// A link may ask for a download, but must not turn a public object into a web page.
-			if lower != dispositionParameter || !strings.HasPrefix(q.query.Get(name), "attachment") {
-				q.query.Del(name)
-			}
 		case overridable[lower] != "" && !q.query.Has(lower):
 			q.query[lower] = q.query[name]
 		case !isRead && isContentHeader(header) && q.http.Header[header] == nil:

@@ -314,7 +314,9 @@ func testRequestsOfBrowsers(t *testing.T, plain, minio *granted) {
 	plain.must(200, "PUT", "/browsed/private", "b")
 	minio.responses(minio.anonymous("GET", "/browsed/public", "", "Authorization", "Bearer of.the.application"), 200, "")
 	minio.responses(minio.anonymous("GET", "/browsed/private", "", "Authorization", "Bearer of.the.application"), 403, "AccessDenied")
-	for disposition, want := range map[string]string{"attachment": "attachment", "inline": ""} {
+	for disposition, want := range map[string]string{
+		"attachment": "attachment", "attachment%3Bfilename%3Da": "attachment;filename=a", "inline": "", "attachment%3Dx": "", "attachment%2F": "",
+	} {
 		got := minio.anonymous("GET", "/browsed/public?response-content-type=text/html&response-content-disposition="+disposition, "")
 		if got.body != "a" || got.header.Get("Content-Type") != "text/plain" || got.header.Get("Content-Disposition") != want {
 			t.Errorf("%s: %+v", disposition, got)
