@@ -207,6 +207,11 @@ func (l clientLog) View(ctx context.Context, level pb.Level, min protocol.Versio
 		return l.Replica.View(ctx, level, min)
 	}
 	v, err := l.ViewAlone()
+	if err == nil && level == pb.Level_LEVEL_LINEARIZABLE {
+		if err = l.ShareWithMirror(ctx, v); err != nil {
+			_ = v.Close()
+		}
+	}
 	if err != nil {
 		return l.Replica.View(ctx, level, min)
 	}

@@ -34,6 +34,7 @@ const (
 	resultMirrored
 	viewMirrored
 	pauseLogged
+	aloneMirrored
 )
 
 // replayed is the effect of the entries that the table lacks. It is immutable.

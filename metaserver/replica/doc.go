@@ -82,7 +82,8 @@
 //   - *seen before told*: a proposer gets its result only when every later View on this
 //     member shows the effect.
 //   - *mirrored before told*: while the state names a mirror, a result or a linearizable view of the leader waits until
-//     that member has stored its entries, or until a later entry has paused the mirror (mirror.go).
+//     that member has stored its entries, or until a later entry has paused the mirror (mirror.go). Without a
+//     leader, the member that reads sends them itself (mirror_alone.go).
 //   - *fail-stop*: after a failed write or sync, or if its state differs from the
 //     majority's, this member responds to nobody any more. Its port is closed, and OnFatal is
 //     called once.

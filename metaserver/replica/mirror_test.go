@@ -109,6 +109,60 @@ var mirrorScenarios = []struct {
 		first.writeUnacknowledged(putCommand("a", "new"))
 		return checkProtected("a read shows "+g.read("a"), first, second)
 	}},
+	{"a read from a read-only disk waits", aloneMirrored, func(t *testing.T, mutate func(*member)) error {
+		g, first, second := newReadOnlyFirstMachine(t)
+		mutate(first)
+		g.net.heal()
+		first.readAlone("newest")
+		return checkHasWholeLog(first, second)
+	}},
+}
+
+// newReadOnlyFirstMachine returns a mirror whose first member has restarted read-only, with entries that the second lacks.
+// The two are cut off from each other.
+func newReadOnlyFirstMachine(t *testing.T) (g *group, first, second *member) {
+	isReadOnly := false
+	g, first, second = newTwoMachines(t, func(cfg *Config) { cfg.Witness, cfg.ReadOnly = newWitness(), isReadOnly })
+	g.net.cut(first.name, second.name)
+	first.writeUnacknowledged(putCommand("a", "new"))
+	first.writeUnacknowledged(putCommand("a", "newest"))
+	first.kill()
+	isReadOnly = true
+	first.start()
+	return g, first, second
+}
+
+// readAlone is a linearizable read of the key "a" without a leader.
+func (m *member) readAlone(want string) {
+	t := m.g.t
+	t.Helper()
+	v, err := m.ViewAlone()
+	mustSucceed(t, err)
+	defer v.Close()
+	mustSucceed(t, m.ShareWithMirror(testContext(t), v))
+	if got, err := readKey(v, "a"); err != nil || got != want {
+		t.Fatalf("read %q, %v; want %q", got, err, want)
+	}
+}
+
+func checkHasWholeLog(first, second *member) error {
+	shown, shownTerm := first.lastEntry()
+	stored, storedTerm := second.lastEntry()
+	if stored != shown || storedTerm != shownTerm {
+		return fmt.Errorf("a read shows entry %d, and the mirror ends at %d", shown, stored)
+	}
+	return nil
+}
+
+func TestAReadOnlyDiskServesWithoutItsMirrorAndCompletesItLater(t *testing.T) {
+	t.Parallel()
+	g, first, second := newReadOnlyFirstMachine(t)
+	first.readAlone("newest")
+	g.net.heal()
+	wait.Until(t, "the mirror has the whole log", func() bool { return checkHasWholeLog(first, second) == nil })
+	if second.knowsLeader() {
+		t.Error("the mirror takes the read-only member for a leader")
+	}
 }
 
 func TestTheMirrorHasWhatClientsAreTold(t *testing.T) {

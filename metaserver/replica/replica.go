@@ -48,6 +48,7 @@ type Replica struct {
 	followers followers
 	places    places
 	replayed  replayCache
+	offer     offer
 	// fixedServers is the configuration of a read-only replica.
 	fixedServers []raft.Server
 	leftOut      leftOut

@@ -57,7 +57,11 @@ func (ByID) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 // Dial opens a connection for raft to the member with this id, which [ByID] passes in place
 // of an address.
 func (s *Stream) Dial(id raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	return s.dial(context.Background(), id, timeout)
+}
+
+func (s *Stream) dial(ctx context.Context, id raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	c, err := s.layer.dialMember(ctx, "", string(id), RoleRaft)
 	if err != nil {
