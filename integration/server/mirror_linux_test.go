@@ -3,10 +3,12 @@
 package server
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -85,6 +87,23 @@ func (r *mirrorRound) silenceSecond(byCut bool) (end func()) {
 	return func() { r.second.signal(syscall.SIGCONT) }
 }
 
+// writeFor writes one object after the other, and gives up on the one that is not acknowledged within limit.
+func (r *mirrorRound) writeFor(limit time.Duration) {
+	ctx, cancel := context.WithTimeout(r.t.Context(), limit)
+	defer cancel()
+	for ctx.Err() == nil {
+		_ = r.load.put(ctx, r.writer)
+	}
+}
+
+// recoverOnSecond gives up the first machine, which must be dead.
+func (r *mirrorRound) recoverOnSecond() {
+	remove := []string{"node", "remove", "--machine", "one"}
+	awaitRefusal(r.second, "This machine was in sync", remove...)
+	r.second.AwaitSuccess(append(remove, "--accept-loss")...)
+	wait.Until(r.t, "the second machine serves", func() bool { return r.load.put(r.t.Context(), r.reader) == nil })
+}
+
 // keepDeleting writes and deletes objects until a request fails. wait returns the paths whose deletes were acknowledged.
 func (r *mirrorRound) keepDeleting() (wait func() []string) {
 	var deleted []string
@@ -95,7 +114,6 @@ func (r *mirrorRound) keepDeleting() (wait func() []string) {
 			if _, err := send(r.t.Context(), r.writer, s3test.Request{Method: http.MethodPut, Path: path, Body: []byte(path)}); err != nil {
 				return
 			}
-			time.Sleep(loadPause)
 			a, err := r.writer.Do(r.t.Context(), s3test.Request{Method: http.MethodDelete, Path: path})
 			if err != nil || a.Status != http.StatusNoContent {
 				return
@@ -134,7 +152,7 @@ func TestTheSecondMachineHasEveryAcknowledgedWrite(t *testing.T) {
 
 			end := r.silenceSecond(random.IntN(2) == 0)
 			if round%2 == 0 {
-				time.Sleep(time.Duration(random.Int64N(int64(time.Second))))
+				r.writeFor(time.Duration(random.Int64N(int64(time.Second))))
 			} else {
 				r.load.AwaitMore(4 * writers)
 				awaitMirror(r.first, "alone")
@@ -144,7 +162,7 @@ func TestTheSecondMachineHasEveryAcknowledgedWrite(t *testing.T) {
 			awaitMirror(r.first, "in-sync")
 
 			end = r.silenceSecond(random.IntN(4) > 0)
-			time.Sleep(lastMoments)
+			r.writeFor(lastMoments)
 			r.first.Kill()
 			for _, stop := range stops {
 				stop()
@@ -152,10 +170,7 @@ func TestTheSecondMachineHasEveryAcknowledgedWrite(t *testing.T) {
 			deleted := awaitDeleted()
 			end()
 
-			remove := []string{"node", "remove", "--machine", "one"}
-			awaitRefusal(r.second, "This machine was in sync", remove...)
-			r.second.AwaitSuccess(append(remove, "--accept-loss")...)
-			wait.Until(t, "the second machine serves", func() bool { return r.load.put(t.Context(), r.reader) == nil })
+			r.recoverOnSecond()
 			r.load.Verify(r.reader)
 			for _, path := range deleted {
 				if a, err := r.reader.Do(t.Context(), s3test.Request{Method: http.MethodHead, Path: path}); err != nil || a.Status != http.StatusNotFound {
@@ -167,13 +182,59 @@ func TestTheSecondMachineHasEveryAcknowledgedWrite(t *testing.T) {
 	}
 }
 
+// The first machine's log ends with a write that was neither acknowledged nor sent. A client that finds its object may
+// delete its own copy.
+func TestTheSecondMachineHasWhatAReadOnlyFirstOneShows(t *testing.T) {
+	needMachines(t)
+	if err := machines.MissingDrives(); err != nil {
+		t.Skip(err)
+	}
+	t.Parallel()
+	drive, err := machines.NewQuickDrive(filepath.Join(t.TempDir(), "a"), 2<<30)
+	must(t, err)
+	t.Cleanup(func() { _ = drive.Close() })
+	r := newMirrorRound(t, drive.Dir)
+	awaitMirror(r.first, "in-sync")
+	path := "/" + loadBucket + "/unacknowledged"
+
+	end := r.silenceSecond(true)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	if _, err := send(ctx, r.writer, s3test.Request{Method: http.MethodPut, Path: path, Body: []byte(path)}); err == nil {
+		t.Fatal("a write that the second machine lacks is acknowledged")
+	}
+	r.first.Kill()
+	must(t, drive.TurnReadOnly())
+	end()
+	r.first.Start(r.line...)
+	var shown int
+	wait.Until(t, "the first machine serves reads", func() bool {
+		a, err := r.writer.Do(t.Context(), s3test.Request{Method: http.MethodHead, Path: path})
+		if err == nil {
+			shown = a.Status
+		}
+		return shown == http.StatusOK || shown == http.StatusNotFound
+	})
+	if text, _ := r.first.Try("status"); strings.Contains(text, "in sync") {
+		t.Errorf("the status without a leader:\n%s", text)
+	}
+
+	r.first.Kill()
+	r.recoverOnSecond()
+	r.load.Verify(r.reader)
+	if a, err := r.reader.Do(t.Context(), s3test.Request{Method: http.MethodHead, Path: path}); err != nil || a.Status != shown {
+		t.Errorf("the first machine gave %d, and the second gives %+v, %v", shown, a, err)
+	}
+	t.Logf("the first machine gave %d", shown)
+}
+
 // The metadata of the second machine keeps up, and only its blocks do not.
 func TestAMirrorWithoutItsBlockserverSaysSo(t *testing.T) {
 	needMachines(t)
 	t.Parallel()
 	r := newMirrorRound(t, "a")
 	awaitMirror(r.first, "in-sync")
-	must(t, r.network.Drop(r.hosts[1], "tcp dport 7420"))
+	must(t, r.network.Drop(r.hosts[1], "tcp dport 7420", "tcp dport 7400")) // the metaserver would relay the blocks
 	r.load.Write(r.writer, 4)
 	if text, _ := r.first.Try("status"); strings.Contains(text, "in sync") || !strings.Contains(text, "on one machine only") {
 		t.Errorf("the status after writes without the second machine:\n%s", text)
