@@ -205,6 +205,10 @@ func TestTheSecondMachineHasWhatAReadOnlyFirstOneShows(t *testing.T) {
 	}
 	r.first.Kill()
 	must(t, drive.TurnReadOnly())
+	// The kernel of the first machine would still deliver the entry to the old connection.
+	r.second.Kill()
+	r.second.Launch("a", "--listen", r.second.Address, "--zone", "two")
+	awaitRefusal(r.second, "This machine was in sync", "node", "remove", "--machine", "one")
 	end()
 	r.first.Start(r.line...)
 	var shown int
