@@ -78,6 +78,8 @@ func (w *writer) previewBuckets(ctx context.Context, status *pb.ClusterStatus) (
 		switch p, err := w.previewBucket(ctx, name); {
 		case errors.Is(err, client.ErrUnauthorized):
 			w.warnf(name, "a dry run is not exempt from the bucket's policy, and cannot count its objects: %v", err)
+		case errors.Is(err, client.ErrIncomplete):
+			w.warnf(name, "the real run would leave the bucket out, and be incomplete: %v", err)
 		case err != nil:
 			return nil, err
 		case p.Done:
