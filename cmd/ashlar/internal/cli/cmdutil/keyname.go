@@ -17,7 +17,7 @@ import (
 func FindKeyID(ctx context.Context, a *app.App, c *admin.Client, input string) (string, error) {
 	key, err := report.FindKey(ctx, c, input)
 	if err != nil || key.GetId() == input {
-		return input, err
+		return key.GetId(), err
 	}
 	holder := "the owner " + text.SafeName(cmp.Or(key.GetOwner(), protocol.DefaultOwner))
 	if key.GetUser() != "" {
