@@ -27,7 +27,10 @@ type disk struct {
 	health *health
 	// runs is true once the database is open. Until then, only the output of a compaction may wait for space. If any
 	// other file does not fit, opening fails.
-	runs     atomic.Bool
+	runs atomic.Bool
+	// creates is true while pebble creates the database. It would sync the folder for each format since its first one, so
+	// those syncs are left to endCreation.
+	creates  atomic.Bool
 	frozen   atomic.Bool
 	makeRoom func() bool
 	// keepFree is PebbleConfig.KeepFree.
@@ -179,7 +182,34 @@ func (d *disk) OpenDir(name string) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &file{File: f, disk: d, name: filepath.Join(name, "folder")}, nil
+	guarded := &file{File: f, disk: d, name: filepath.Join(name, "folder")}
+	if filepath.Clean(name) == d.dir {
+		return ownFolder{guarded}, nil
+	}
+	return guarded, nil
+}
+
+// ownFolder is the open folder of the database.
+type ownFolder struct{ *file }
+
+// Sync implements vfs.File.
+func (f ownFolder) Sync() error {
+	if f.disk.creates.Load() {
+		return nil
+	}
+	return f.file.Sync()
+}
+
+// endCreation makes the names of a new database's files durable.
+func (d *disk) endCreation() error {
+	if !d.creates.Swap(false) {
+		return nil
+	}
+	folder, err := d.OpenDir(d.dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(folder.Sync(), folder.Close())
 }
 
 // Rename implements vfs.FS.

@@ -262,3 +262,26 @@ func TestOnlyWritesAreRepeatedWithRoom(t *testing.T) {
 		})
 	}
 }
+
+func TestCreationSyncsItsFolderOnce(t *testing.T) {
+	mem := vfs.NewCrashableMem()
+	var syncs atomic.Int64
+	counting := errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileSync && op.Path == "db" {
+			syncs.Add(1)
+		}
+		return nil
+	}))
+	p := openPebble(t, table.PebbleConfig{Dir: "db", FS: counting, Create: true})
+	if n := syncs.Load(); n != 1 {
+		t.Errorf("the folder was synced %d times", n)
+	}
+	tabletest.Write(t, p, tabletest.Set("a", "1"))
+	if err := p.Sync(); err != nil {
+		t.Fatal(err)
+	}
+	after := openPebble(t, table.PebbleConfig{Dir: "db", FS: mem.CrashClone(vfs.CrashCloneCfg{})})
+	if rows := tabletest.Rows(t, after, "", ""); len(rows) != 1 {
+		t.Errorf("a power cut has left the rows %q", rows)
+	}
+}

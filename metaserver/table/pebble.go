@@ -32,7 +32,7 @@ type PebbleConfig struct {
 	// Dir is the folder that only this database uses.
 	Dir string
 	// Create makes a new database. It is an error if the folder already has one. Without
-	// Create, it is an error if the folder has none.
+	// Create, it is an error if the folder has none. After a crash during the creation, the folder must be deleted.
 	Create bool
 	// ReadOnly opens the database without writing to its folder, and without locking it.
 	ReadOnly bool
@@ -118,6 +118,7 @@ func openDatabase(cfg PebbleConfig) (*database, error) {
 	cfg.FS, p.watch = vfs.WithDiskHealthChecks(cfg.FS, slowDisk, nil, p.health.logSlowDisk)
 	guard := newDisk(encryptFS(cfg.FS, cfg.Key), cfg.Dir, p.health)
 	guard.makeRoom, guard.keepFree = cfg.MakeRoom, cfg.KeepFree
+	guard.creates.Store(cfg.Create)
 	cfg.FS = guard
 	err := checkNoGap(cfg.FS, cfg.Dir)
 	if err == nil {
@@ -131,7 +132,11 @@ func openDatabase(cfg PebbleConfig) (*database, error) {
 	guard.runs.Store(true)
 	p.dead = &deadRows{db: p.db, health: p.health, stopped: cfg.ReadOnly}
 	p.deletes = newMassDeletes(p.dead, guard)
-	if err := p.health.failure(); err != nil {
+	err = guard.endCreation()
+	if err == nil {
+		err = p.health.failure()
+	}
+	if err != nil {
 		_ = p.Close()
 		return nil, openError(cfg.Dir, err)
 	}
