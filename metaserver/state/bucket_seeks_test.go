@@ -14,6 +14,11 @@ type seekCounter struct {
 	seeks, rows int
 }
 
+func (c *seekCounter) Get(key []byte) ([]byte, bool, error) {
+	c.seeks++
+	return c.Reader.Get(key)
+}
+
 func (c *seekCounter) Scan(lower, upper []byte, fn func(key, value []byte) bool) error {
 	c.seeks++
 	return c.Reader.Scan(lower, upper, func(key, value []byte) bool {
@@ -33,7 +38,7 @@ func TestListBucketsReadsOnePageWithFewSeeks(t *testing.T) {
 	}
 	counter := &seekCounter{Reader: b.table}
 	ans, err := state.ListBuckets(counter, &pb.BucketListRequest{Limit: page}, []access.BucketRange{{IsPrefix: true}})
-	if err != nil || len(ans.Buckets) != page || counter.seeks > 5 || counter.rows > page+5 {
+	if err != nil || len(ans.Buckets) != page || counter.seeks > 6 || counter.rows > page+5 {
 		t.Errorf("%d buckets after %d seeks and %d rows: %v", len(ans.GetBuckets()), counter.seeks, counter.rows, err)
 	}
 }
