@@ -1,6 +1,7 @@
 package export
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -26,17 +27,30 @@ type readError struct{ error }
 // inParallel calls work for each item that produce submits, n at a time. The first error cancels the rest.
 func inParallel[T any](ctx context.Context, n int, produce func(submit func(T) error) error, work func(context.Context, T) error) error {
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(n + 1)
-	group.Go(func() error {
-		return produce(func(item T) error {
-			group.Go(func() error {
+	items := make(chan T)
+	for range n { // A new goroutine for each item would have to grow its stack again.
+		group.Go(func() error {
+			for item := range items {
 				if ctx.Err() != nil {
 					return context.Cause(ctx)
 				}
-				return work(ctx, item)
-			})
+				if err := work(ctx, item); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	group.Go(func() error {
+		defer close(items)
+		err := produce(func(item T) error {
+			select {
+			case items <- item:
+			case <-ctx.Done():
+			}
 			return context.Cause(ctx)
 		})
+		return cmp.Or(err, context.Cause(ctx)) // An item may have been dropped.
 	})
 	return group.Wait()
 }
