@@ -149,6 +149,9 @@ func (f *consoleFlags) openPort(logger *slog.Logger) (port *server.ConsolePort, 
 }
 
 func (f *consoleFlags) connect(ctx context.Context, a *app.App) (cfg web.Config, err error) {
+	process := gateway.FindResources()
+	process.Memory = min(process.Memory, consoleMemory)
+	limitProcess(process)
 	if cfg.Key, err = a.Key(); err != nil {
 		return cfg, err
 	}
@@ -159,9 +162,7 @@ func (f *consoleFlags) connect(ctx context.Context, a *app.App) (cfg web.Config,
 		cfg.Client.Close()
 		return cfg, err
 	}
-	process := gateway.FindResources()
-	process.Memory = min(process.Memory, consoleMemory)
-	limitProcess(process)
+	app.LimitMemory(process.MaxHeap()) // replaces the memory limit of short-lived commands
 	if own := cfg.Client; a.TLS.IsSet() {
 		cfg.OpenWithKey = func(ctx context.Context, key access.Key) (*client.Client, error) {
 			return client.Open(ctx, client.Config{Endpoints: own.Metaservers(), Cluster: own.Cluster(), TLS: a.TLS, Key: key})
