@@ -118,7 +118,7 @@ func OpenJoiningGateway(address, dir string, cfg GatewayConfig) (*Gateway, error
 	if err != nil {
 		return nil, err
 	}
-	if g.usesClusterCA() && !cfg.AllowHTTP && g.IssuedHosts()[0] == "localhost" {
+	if g.UsesClusterCA() && !cfg.AllowHTTP && g.IssuedHosts()[0] == "localhost" {
 		g.Close()
 		return nil, protocol.Errorf(protocol.InvalidArgument,
 			"the HTTPS certificate needs the host at which clients reach this gateway; name it in --listen or --https-hosts")
@@ -262,8 +262,8 @@ func (g *Gateway) Metrics() *gateway.Metrics { return g.cfg.Metrics }
 // URL returns the URL for S3 clients.
 func (g *Gateway) URL() string { return cmp.Or(g.publicURL, g.url) }
 
-// usesClusterCA reports whether clients of URL need the certificate of the cluster's CA. A proxy has its own.
-func (g *Gateway) usesClusterCA() bool {
+// UsesClusterCA reports whether clients of URL need the certificate of the cluster's CA. A proxy has its own.
+func (g *Gateway) UsesClusterCA() bool {
 	_, issued := g.cfg.Certificate.(*gateway.IssuedCertificate)
 	isProxied := g.publicURL != "" && (g.cfg.AllowHTTP || len(g.cfg.S3.TrustedProxies) > 0)
 	return issued && !isProxied

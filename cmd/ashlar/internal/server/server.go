@@ -335,7 +335,7 @@ func (s *runningServer) announce(ctx context.Context) error {
 	}
 	err := s.machine.Welcome(ctx, wishes, func(w machine.Welcome) error {
 		started := Started{
-			Welcome: w, Machine: s.machine.Name(), Endpoint: s.gateway.URL(), UsesClusterCA: s.gateway.usesClusterCA(),
+			Welcome: w, Machine: s.machine.Name(), Endpoint: s.gateway.URL(), UsesClusterCA: s.gateway.UsesClusterCA(),
 			ConsoleLink: s.consoleLink, CreatedKeys: s.createdKeys, Websites: s.gateway.WebsiteURL(),
 			LacksKey: w.First && !hasKey && w.AccessKey == "",
 		}

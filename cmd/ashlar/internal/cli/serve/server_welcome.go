@@ -33,6 +33,15 @@ type serverStarted struct {
 	Token        string         `json:"token,omitempty"`
 }
 
+// caLines must come before the lines of formatClientLines, whose last one is a request.
+const caLines = "S3 clients need the certificate of the cluster's CA:\n\n  ashlar certificate ca > ashlar-ca.pem\n  export AWS_CA_BUNDLE=$PWD/ashlar-ca.pem\n\n"
+
+// formatClientLines returns the commands that set up the AWS CLI, and make a bucket with it.
+func formatClientLines(endpoint, region, id, secret string) string {
+	return fmt.Sprintf("  export AWS_ENDPOINT_URL=%s AWS_REGION=%s\n  export AWS_ACCESS_KEY_ID=%s\n  export AWS_SECRET_ACCESS_KEY=%s\n  aws s3 mb s3://docs\n",
+		endpoint, region, id, secret)
+}
+
 func printWelcome(a *app.App, out io.Writer, w server.Started, region string) error {
 	if a.Screen.JSON {
 		return json.NewEncoder(out).Encode(serverStarted{
@@ -63,10 +72,12 @@ func printWelcome(a *app.App, out io.Writer, w server.Started, region string) er
 	} else if w.Console != "" {
 		fmt.Fprintf(b, "`ashlar console link %s` signs you in to the console.\n\n", w.Console)
 	}
+	if w.UsesClusterCA {
+		b.WriteString(caLines)
+	}
 	if w.AccessKey != "" {
-		fmt.Fprintf(b, "The first key may use all buckets. Its secret is shown only now; `ashlar key create` makes more.\n\n"+
-			"  export AWS_ENDPOINT_URL=%s AWS_REGION=%s\n  export AWS_ACCESS_KEY_ID=%s\n  export AWS_SECRET_ACCESS_KEY=%s\n  aws s3 mb s3://docs\n\n",
-			w.Endpoint, region, w.AccessKey, w.SecretKey)
+		fmt.Fprintf(b, "The first key may use all buckets. Its secret is shown only now; `ashlar key create` makes more.\n\n%s\n",
+			formatClientLines(w.Endpoint, region, w.AccessKey, w.SecretKey))
 	}
 	if w.LacksKey {
 		b.WriteString("No access key was made, because its secret would stay in the journal. This makes one:\n\n  ashlar key create --name admin --allow 'all:*'\n\n")
@@ -79,9 +90,6 @@ func printWelcome(a *app.App, out io.Writer, w server.Started, region string) er
 		}
 		fmt.Fprintf(b, "The key %s of --setup. Its secret is shown only now.\n\n  AWS_ACCESS_KEY_ID=%s\n  AWS_SECRET_ACCESS_KEY=%s\n\n",
 			protocol.Quote(key.Name), key.ID, key.Secret)
-	}
-	if w.UsesClusterCA {
-		b.WriteString("S3 clients need the certificate of the cluster's CA:\n\n  ashlar certificate ca > ashlar-ca.pem\n  export AWS_CA_BUNDLE=$PWD/ashlar-ca.pem\n\n")
 	}
 	if w.HasNewEncryptedDisk {
 		fmt.Fprintf(b, "The new disks are encrypted, and every start needs their root key.\n%s\n\n", cmdutil.RootKeyHelp)
