@@ -122,6 +122,7 @@ func (j *joined) gatewayKeys() []string {
 // TestGatewayJoins: one token is enough for good, also after a year off. Other hosts and a revoked key need a new one.
 func TestGatewayJoins(t *testing.T) {
 	j := startJoined(t, "")
+	j.awaitSuccess("ashlar status | grep -A1 ^GATEWAY | grep /" + j.hosts["web"].Address + ":7480")
 	j.kills["web"]()
 	j.expire("web")
 	j.start("web", j.line)

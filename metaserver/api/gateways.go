@@ -47,7 +47,7 @@ func (a *API) listGateways(ctx context.Context, q *pb.GatewaysRequest) (*pb.Gate
 	// Only the leader keeps the gateway list. A linearizable read makes followers redirect the request to the leader.
 	return readAnyway(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, report, func(r state.Reader, report *pb.Gateway) (*pb.GatewaysAnswer, error) {
 		if report == nil {
-			return &pb.GatewaysAnswer{Gateways: a.gateways.listEndpoints(time.Now())}, nil
+			return &pb.GatewaysAnswer{Gateways: a.gateways.listEndpoints(time.Now(), sender.IsOperator())}, nil
 		}
 		records, err := listGatewayRecords(r)
 		if err != nil {

@@ -193,15 +193,20 @@ func (l *gatewayList) listRunning(now time.Time, isWanted func(*knownGateway) bo
 	return running
 }
 
-// listEndpoints returns what the running gateways serve. Those of operators come first.
-func (l *gatewayList) listEndpoints(now time.Time) (endpoints []*pb.Gateway) {
+// listEndpoints returns what the running gateways serve. Those of operators come first. withIDs adds the ids of
+// separate gateways, which show host names.
+func (l *gatewayList) listEndpoints(now time.Time, withIDs bool) (endpoints []*pb.Gateway) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, isOfOperator := range []bool{true, false} {
 		running := l.listRunning(now, func(g *knownGateway) bool { return g.isOfOperator == isOfOperator })
 		slices.SortFunc(running, func(a, b *knownGateway) int { return cmp.Or(cmp.Compare(a.id, b.id), cmp.Compare(a.key, b.key)) })
 		for _, g := range running {
-			endpoints = append(endpoints, g.request.Report)
+			report := proto.CloneOf(g.request.Report)
+			if withIDs && g.request.GetIsSeparate() && gatewayrecord.IsID(g.id) {
+				report.Id = g.id
+			}
+			endpoints = append(endpoints, report)
 		}
 	}
 	return endpoints

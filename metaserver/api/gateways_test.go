@@ -23,7 +23,7 @@ func TestOnlyOperatorsNameThePublicURL(t *testing.T) {
 		report(access.Principal{Key: "gateway"}, strconv.Itoa(i))
 	}
 	report(access.Principal{Owner: protocol.DefaultOwner, Grants: grantsOfOperator}, "server")
-	for i, g := range gateways.listEndpoints(now) {
+	for i, g := range gateways.listEndpoints(now, false) {
 		if isFirst := i == 0; g.GetHasPublicUrl() != isFirst || (g.GetS3Url()+g.GetConsoleListenerUrl() != "") != isFirst || !g.GetAllowsPublic() {
 			t.Fatalf("gateway %d is %v", i, g)
 		}
@@ -48,7 +48,7 @@ func TestGatewayReportsAreBoundedAndExpire(t *testing.T) {
 	if err := report("key", &pb.Gateway{Id: "0", WebsiteUrl: "new"}, now.Add(gatewayMemory)); err != nil {
 		t.Fatal(err)
 	}
-	if left := gateways.listEndpoints(now.Add(gatewayMemory + time.Second)); len(left) != 1 || left[0].GetWebsiteUrl() != "new" || left[0].GetId() != "" {
+	if left := gateways.listEndpoints(now.Add(gatewayMemory+time.Second), false); len(left) != 1 || left[0].GetWebsiteUrl() != "new" || left[0].GetId() != "" {
 		t.Errorf("later, the gateways are %v", left)
 	}
 }

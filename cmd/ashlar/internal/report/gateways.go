@@ -44,6 +44,16 @@ func (all Gateways) find(is func(*pb.Gateway) bool) *pb.Gateway {
 	return nil
 }
 
+// Names returns the names of the separate gateways. Only an operator learns them.
+func (all Gateways) Names() (names []string) {
+	for _, g := range all {
+		if g.GetId() != "" {
+			names = append(names, g.GetId())
+		}
+	}
+	return names
+}
+
 // S3URL returns the value of --s3-url, or "".
 func (all Gateways) S3URL() string { return all.find((*pb.Gateway).GetHasPublicUrl).GetS3Url() }
 

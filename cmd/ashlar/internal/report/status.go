@@ -83,6 +83,8 @@ type Status struct {
 	Counters     Counters      `json:"counters"`
 	Metaservers  []Metaserver  `json:"metaservers"`
 	Blockservers []Blockserver `json:"blockservers"`
+	// Gateways are the names of the separate gateways that report to the leader, as HOSTNAME/ADDRESS:PORT.
+	Gateways []string `json:"gateways,omitempty"`
 	// Jobs are the running jobs. The list is empty without a leader.
 	Jobs []Job `json:"jobs"`
 }

@@ -304,7 +304,15 @@ func printStatus(ctx context.Context, a *app.App, s report.Status, folders nodeF
 			text.Size(b.CommittedBytes), used, free, text.Size(b.CapacityBytes), folders.summarize(b.Node),
 		})
 	}
-	return a.Screen.PrintTable(addMachineColumn(rows, nodes))
+	if err := a.Screen.PrintTable(addMachineColumn(rows, nodes)); err != nil || len(s.Gateways) == 0 {
+		return err
+	}
+	a.Screen.Printf("\n")
+	rows = [][]string{{"GATEWAY"}}
+	for _, name := range s.Gateways {
+		rows = append(rows, []string{text.SafeName(name)})
+	}
+	return a.Screen.PrintTable(rows)
 }
 
 // printFindings prints a summary above the figures: the most serious problem, how to see

@@ -47,7 +47,7 @@ func ShareCommand(a *app.App) *cobra.Command {
 			}
 			if gateway == "" {
 				return protocol.Errorf(protocol.InvalidArgument,
-					"the cluster knows no S3 gateway that this machine reaches; name one with --gateway or AWS_ENDPOINT_URL, or start the server with --s3-url")
+					"the cluster knows no S3 gateway that this machine reaches; name one with --gateway or AWS_ENDPOINT_URL, such as https://HOST:7480")
 			}
 			key, token, err := cmdutil.FindS3Key(a)
 			if err != nil {
