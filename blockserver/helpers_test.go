@@ -57,6 +57,8 @@ type registrar struct {
 	keys *pb.NodeKeysAnswer
 	// lastMark is the mark of the revoked certificates in the last request for keys.
 	lastMark atomic.Uint64
+	// behind is how often it still says that a node has not caught up.
+	behind atomic.Int64
 	// level is the feature level that it reports.
 	level atomic.Uint32
 	// status is its response about the cluster; nil: it does not lead.
@@ -85,7 +87,7 @@ func startRegistrar(t testing.TB, certificate *trust.Source, generation func() u
 	r := &registrar{cluster: protocol.ID{1, 2, 3}, status: &pb.ClusterStatus{}}
 	r.response = r.admit
 	server := rpc.NewServer(rpc.ServerConfig{Name: "registrar", Cluster: func() protocol.ID { return r.cluster }, Generation: generation, Trust: certificate, Roles: trust.Table{
-		protocol.PathNodeConfirm:  trust.Block,
+		protocol.PathNodeConfirm: trust.Block, protocol.PathNodeCaughtUp: trust.Block,
 		protocol.PathNodeRegister: trust.Block, protocol.PathNodeKeys: trust.Block, protocol.PathRecipe: trust.Block, protocol.PathPrepare: trust.Anybody, protocol.PathReport: trust.Anybody, protocol.PathClusterStatus: trust.Anybody,
 	}})
 	rpc.Handle(server, protocol.PathNodeRegister, r.register)
@@ -94,6 +96,9 @@ func startRegistrar(t testing.TB, certificate *trust.Source, generation func() u
 			return (*confirm)(q)
 		}
 		return r.confirmAny(q), nil
+	})
+	rpc.Handle(server, protocol.PathNodeCaughtUp, func(context.Context, *pb.NodeStopRequest) (*pb.NodeStopAnswer, error) {
+		return &pb.NodeStopAnswer{MayStop: r.behind.Add(-1) < 0}, nil
 	})
 	rpc.Handle(server, protocol.PathRecipe, func(_ context.Context, q *pb.RecipeRequest) (*pb.RecipeAnswer, error) {
 		r.mu.Lock()

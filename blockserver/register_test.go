@@ -51,9 +51,7 @@ func TestNothingAcknowledgedBeforeRegister(t *testing.T) {
 	r.setResponse(r.admit)
 	n.waitReady()
 	n.mustPut([]byte("now"))
-	if a := n.do(http.MethodGet, "/readyz", nil); a.StatusCode != http.StatusOK {
-		t.Errorf("readyz: %d", a.StatusCode)
-	}
+	n.awaitReadyz()
 	asked := r.registerRequests()
 	for _, q := range asked {
 		if !bytes.Equal(q.GetStart(), asked[0].GetStart()) || len(q.GetStart()) != 16 || q.GetAddress() != n.Addr() || q.GetZone() != "z1" {

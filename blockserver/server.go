@@ -67,6 +67,8 @@ type Server struct {
 	superseded chan struct{}
 	ready      chan struct{}
 	opened     sync.Once
+	// hasCaughtUp is set once the leader has said that the node has the copies that it has missed (ready.go).
+	hasCaughtUp atomic.Bool
 	// start is the random incarnation id in the latest RegisterRequest.
 	start atomic.Pointer[[]byte]
 	// newest is the highest metadata version that a metaserver has reported. asking is a lock: its holder is asking the
@@ -206,6 +208,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		return s, nil
 	}
 	s.background.Go(s.keepRegistered)
+	s.background.Go(s.awaitCatchUp)
 	s.background.Go(s.watchRegistration)
 	s.background.Go(func() { s.scrub.Run(s.life) })
 	s.background.Go(s.probeDisks)

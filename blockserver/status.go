@@ -120,20 +120,6 @@ func (s *Server) healthz(ctx *fasthttp.RequestCtx) error {
 	return ok(ctx)
 }
 
-// readyz handles GET /readyz. It succeeds if the node is registered and has a working disk,
-// so that it can store blocks.
-func (s *Server) readyz(ctx *fasthttp.RequestCtx) error {
-	if _, err := s.requireRegistration(); err != nil {
-		return err
-	}
-	for _, d := range s.store.Disks() {
-		if d.Failure == nil {
-			return ok(ctx)
-		}
-	}
-	return protocol.Errorf(protocol.Unavailable, "no disk works; see %s", protocol.PathStatus)
-}
-
 func ok(ctx *fasthttp.RequestCtx) error {
 	if err := checkMethod(ctx, "GET, HEAD", fasthttp.MethodGet, fasthttp.MethodHead); err != nil {
 		return err

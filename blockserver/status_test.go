@@ -52,6 +52,7 @@ func TestStatus(t *testing.T) {
 	if a := n.do(http.MethodGet, protocol.PathStatus, nil); json.Unmarshal(a.body, &byHand) != nil || byHand["registered"] != true {
 		t.Errorf("by hand: %s", a.body)
 	}
+	n.awaitReadyz()
 	for _, path := range []string{protocol.PathStatus, "/healthz", "/readyz", "/metrics"} {
 		n.wantKind(n.do(http.MethodPost, path, nil), protocol.MethodNotAllowed)
 	}

@@ -104,9 +104,7 @@ func TestSupersededNodeRegistersAnew(t *testing.T) {
 	if got := n.runOrder(copyOrder(h, 40)); got.GetAck().GetIncarnation() != 3 {
 		t.Errorf("it acknowledges as %v", got)
 	}
-	if a := n.do(http.MethodGet, "/readyz", nil); a.StatusCode != http.StatusOK {
-		t.Errorf("readyz: %d", a.StatusCode)
-	}
+	n.awaitReadyz()
 }
 
 // The log applies a start, but its response is lost, and then applies a delayed request of an

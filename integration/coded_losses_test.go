@@ -5,6 +5,7 @@ package integration_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -154,12 +155,22 @@ func (b *codedBed) whileGone(nodes []*cluster.Member, do func()) {
 	b.setGone(nil)
 }
 
-// awaitReady asks the nodes themselves, because the leader may not have missed them yet.
+// awaitReady asks the nodes themselves, because the leader may not have missed them yet. /readyz would wait for repairs.
 func (b *codedBed) awaitReady(nodes []*cluster.Member) {
 	b.t.Helper()
 	for _, m := range nodes {
-		wait.Within(b.t, b.ctx, m.Name+" to be ready", func() bool { return answersOK("http://" + m.Address + "/readyz") })
+		wait.Within(b.t, b.ctx, m.Name+" to be registered", func() bool { return isRegistered(m) })
 	}
+}
+
+func isRegistered(m *cluster.Member) bool {
+	answer, err := http.Get("http://" + m.Address + "/v1/status")
+	if err != nil {
+		return false
+	}
+	defer answer.Body.Close()
+	var status struct{ Registered bool }
+	return json.NewDecoder(answer.Body).Decode(&status) == nil && status.Registered
 }
 
 func answersOK(url string) bool {

@@ -140,6 +140,7 @@ const (
 	PathRecipe           = "/v1/block/recipe"
 	PathNodeRegister     = "/v1/node/register"
 	PathNodeConfirm      = "/v1/node/confirm"
+	PathNodeCaughtUp     = "/v1/node/caught-up"
 	PathNodeKeys         = "/v1/node/keys"
 	PathClusterStatus    = "/v1/status"
 	PathClusterSet       = "/v1/cluster/set"

@@ -137,7 +137,11 @@ func (p *production) installOnBlockservers(page manual, program string) {
 
 // isReady asks a server as the page says, but without TLS.
 func isReady(ctx context.Context, m *cluster.Member) bool {
-	return exec.CommandContext(ctx, "curl", "-fs", "--noproxy", "*", "http://"+cmp.Or(m.Admin, m.Address)+"/readyz").Run() == nil
+	path := "/readyz"
+	if strings.HasPrefix(m.Name, "gateway") {
+		path = "/minio/health/ready"
+	}
+	return exec.CommandContext(ctx, "curl", "-fs", "--noproxy", "*", "http://"+cmp.Or(m.Admin, m.Address)+path).Run() == nil
 }
 
 // inOrder returns the servers in the order of the page: metaservers first, and of these the leader last.

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ashlar/ashlar/internal/health/lastcopies"
 	"github.com/ashlar/ashlar/metaserver/api/survival"
 	"github.com/ashlar/ashlar/metaserver/internal/catchup"
 	"github.com/ashlar/ashlar/metaserver/internal/stopping"
@@ -32,11 +33,7 @@ func (a *API) judgeStop(ctx context.Context, nodes []uint32, members []string) (
 	if verdict.Obstacle != stopping.LastCopies {
 		return verdict, nil
 	}
-	listLacking := func(ctx context.Context, _ *pb.WorkListRequest) (*pb.WorkListAnswer, error) {
-		lacking, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, facts.Stop.Nodes, stopping.ListLacking)
-		return lacking.Work, err
-	}
-	haveArrived, err := a.copiesForStop.Await(ctx, &pb.ClusterStatus{AtRiskIsListed: true}, listLacking, stopCopiesTimeout)
+	haveArrived, err := a.awaitLastCopies(ctx, &a.copiesForStop, facts.Stop.Nodes, stopCopiesTimeout)
 	if !haveArrived {
 		return verdict, err
 	}
@@ -44,6 +41,15 @@ func (a *API) judgeStop(ctx context.Context, nodes []uint32, members []string) (
 	facts, err = a.readStopFacts(ctx, nodes, members)
 	facts.HaveArrived = true
 	return stopping.Decide(facts), err
+}
+
+// awaitLastCopies reports whether the blocks that cannot spare these nodes now get another copy within timeout.
+func (a *API) awaitLastCopies(ctx context.Context, waiter *lastcopies.Waiter, nodes []uint32, timeout time.Duration) (bool, error) {
+	listLacking := func(ctx context.Context, _ *pb.WorkListRequest) (*pb.WorkListAnswer, error) {
+		lacking, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, nodes, stopping.ListLacking)
+		return lacking.Work, err
+	}
+	return waiter.Await(ctx, &pb.ClusterStatus{AtRiskIsListed: true}, listLacking, timeout)
 }
 
 func (a *API) readStopFacts(ctx context.Context, nodes []uint32, members []string) (stopping.Facts, error) {

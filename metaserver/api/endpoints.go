@@ -158,6 +158,7 @@ var endpoints = []endpoint{
 	// Blockservers, their layout and the jobs that move blocks.
 	forBlockservers(protocol.PathNodeRegister, (*API).register, operates),
 	forBlockservers(protocol.PathNodeConfirm, (*API).confirm, inspects),
+	forBlockservers(protocol.PathNodeCaughtUp, (*API).nodeCaughtUp, inspects),
 	forBlockservers(protocol.PathNodeKeys, (*API).nodeKeys, inspects),
 	forBlockservers(protocol.PathRecipe, (*API).descriptor, inspects),
 	forOperators(protocol.PathNodeList, inFleet((*fleet.Verbs).NodeList), inspects, checkNodeListLevel),
