@@ -466,6 +466,7 @@ func (s *Server) acceptRegistration(m *membership) error {
 	s.renewRecoverySlots(m.recoveryKey, false)
 	s.member.Store(m)
 	s.opened.Do(func() { close(s.ready) })
+	s.wakeDrains()
 	s.cfg.Logger.Info("registered", "cluster", m.cluster, "node", m.node, "incarnation", uint64(m.incarnation), "address", s.cfg.Advertise)
 	return nil
 }

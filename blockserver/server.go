@@ -101,6 +101,8 @@ type Server struct {
 	// recoveryKeys passes the cluster's public recovery key from noteRecoveryKey to the goroutine that updates the
 	// disks' key slots.
 	recoveryKeys chan []byte
+	// drainsChanged wakes keepDraining.
+	drainsChanged chan struct{}
 
 	relays *relay.Paths
 	links  *prober.Reporter
@@ -139,6 +141,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		touches: make(chan struct{}, maxTouches), slots: make(chan struct{}, touchSlots), backlogs: newBacklogs(),
 		asking: make(chan struct{}, 1), superseded: make(chan struct{}, 1), doubted: make(chan struct{}, 1), moved: make(chan struct{}, 1),
 		ready: make(chan struct{}), failed: make(chan error, 2), closed: make(chan struct{}), recoveryKeys: make(chan []byte, 1),
+		drainsChanged: make(chan struct{}, 1),
 	}
 	s.known.Store(&join.Servers{Client: cfg.Metaservers})
 	disks := store.Config{
@@ -207,7 +210,9 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		s.background.Go(s.keepKeys)
 		return s, nil
 	}
+	s.eraseRemovedDisks()
 	s.background.Go(s.keepRegistered)
+	s.background.Go(s.keepDraining)
 	s.background.Go(s.awaitCatchUp)
 	s.background.Go(s.watchRegistration)
 	s.background.Go(func() { s.scrub.Run(s.life) })
@@ -391,6 +396,10 @@ func (s *Server) addRoutes() {
 		return &pb.ForgetDiskAnswer{}, s.ForgetDisk(ctx, q)
 	})
 	s.rpc.LimitBody(protocol.PathDiskForget, protocol.MaxMetaRequest)
+	rpc.Handle(s.rpc, protocol.PathDiskDrain, func(ctx context.Context, q *pb.DrainDiskRequest) (*pb.DrainDiskAnswer, error) {
+		return &pb.DrainDiskAnswer{}, s.runMeasured("drain", func() error { return s.drainDisk(ctx, q) })
+	})
+	s.rpc.LimitBody(protocol.PathDiskDrain, protocol.MaxMetaRequest)
 	rpc.Handle(s.rpc, protocol.PathScrub, func(_ context.Context, q *pb.ScrubRequest) (response *pb.ScrubAnswer, err error) {
 		err = s.runMeasured("scrub", func() error { return s.changeScrub(q) })
 		return &pb.ScrubAnswer{}, err

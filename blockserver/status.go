@@ -69,6 +69,9 @@ func (s *Server) Status() *pb.BlockserverStatus {
 			Inodes: d.Inodes, FreeInodes: d.FreeInodes, Shared: d.Shared, Device: s.devices[d.Path], Encryption: s.encryptionOf(d),
 			Operations: d.Operations, OperationsUs: d.OperationsUs, NearlyFull: d.NearlyFull,
 		}
+		if d.Drain != nil {
+			status.Drain = &pb.DiskDrain{Done: d.Drain.IsDone, Problem: d.Drain.Problem}
+		}
 		if d.Failure != nil {
 			status.Failure = d.Failure.Error()
 		} else {

@@ -71,6 +71,8 @@ const (
 	PathStatus    = "/v1/status"
 	// PathDiskForget declares that a missing disk will not return; POST.
 	PathDiskForget = "/v1/disk/forget"
+	// PathDiskDrain empties a working disk onto the node's other disks, and removes it; POST.
+	PathDiskDrain = "/v1/disk/drain"
 	// PathFirstLock tells a blockserver that the cluster has had object lock; POST.
 	PathFirstLock = "/v1/first-lock"
 	// PathMetadata + "/" + a slot number, from 0, is the Manifest of a metadata backup;

@@ -313,7 +313,7 @@ func (d *disk) reserve(size int64) error {
 // that have space for the block, and takes the one with the most free space. Disks within
 // one percent of that count as equal, for example two folders of one file system. Of these
 // it takes the disk whose block files have the fewest bytes, or the first such disk.
-func (s *Store) chooseDisk(why purpose, size int64) (*disk, error) {
+func chooseDisk(disks []*disk, why purpose, size int64) (*disk, error) {
 	type offer struct {
 		disk *disk
 		room uint64
@@ -321,8 +321,8 @@ func (s *Store) chooseDisk(why purpose, size int64) (*disk, error) {
 	var offers []offer
 	var most uint64
 	var failed error
-	for _, d := range s.disks {
-		room, err := d.offeredRoom(why, size, len(s.disks) == 1)
+	for _, d := range disks {
+		room, err := d.offeredRoom(why, size, len(disks) == 1)
 		if err != nil {
 			failed = err
 			continue
@@ -353,6 +353,9 @@ func (d *disk) offeredRoom(why purpose, size int64, only bool) (room uint64, err
 	if err := d.checkUsable(); err != nil {
 		return 0, err
 	}
+	if err := d.checkNotDraining(); err != nil {
+		return 0, err
+	}
 	if err := d.checkRoom(why, size); err != nil || only {
 		return 0, err
 	}
@@ -374,7 +377,7 @@ func (s *Store) CheckRoomFor(r *PutRequest, size int) error {
 	if size > 0 {
 		size += blockfile.HeaderSize + blockindex.Size(max(r.PlainSize, size))
 	}
-	_, err := s.chooseDisk(r.purpose(), int64(size))
+	_, err := chooseDisk(s.disks, r.purpose(), int64(size))
 	if protocol.KindOf(err) != protocol.Full || len(s.findCopies(r.Hash)) > 0 {
 		return nil
 	}
@@ -390,7 +393,7 @@ func (s *Store) RoomFor(r *PutRequest, size int) (room uint64, isRefusing bool) 
 	defer s.endOperation()
 	isRefusing = true
 	for _, d := range s.disks {
-		if d.checkUsable() != nil || d.checkRoom(r.purpose(), 0) != nil {
+		if d.checkUsable() != nil || d.drain.Load() != nil || d.checkRoom(r.purpose(), 0) != nil {
 			continue
 		}
 		left := d.roomFor(d.resolvePurpose(r.purpose()))

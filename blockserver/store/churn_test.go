@@ -191,7 +191,7 @@ func TestCutWithTwoDisks(t *testing.T) {
 			h.churn(0, 24)
 			used := 0
 			for i, disk := range m.disks {
-				if s.Disks()[i].Acks > 0 {
+				if s.Disks()[i].Acks > 1 {
 					used++
 				}
 				m.disks[i] = disk.Crash(uint64(cutAt + i))

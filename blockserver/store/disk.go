@@ -84,6 +84,8 @@ type disk struct {
 	// retired means that the disk has failed and the node is registered without it
 	// (missing.go).
 	retired atomic.Bool
+	// drain is nil unless the disk is draining or drained (drain.go).
+	drain atomic.Pointer[drain]
 	// halfMoved has the blocks whose move to quarantine was interrupted by the failure of the disk.
 	halfMoved sync.Map
 	// marking serializes changes of the disk's identity file (the marker) once the store is open.
@@ -201,6 +203,7 @@ func (d *disk) state() DiskState {
 	}
 	d.mu.Lock()
 	st.ID, st.Quarantined = d.marker.Disk, uint64(len(d.quarantined))
+	st.Drain, st.IsRemoved = d.drain.Load().describe(), d.marker.isRemoved()
 	for _, bad := range d.quarantined {
 		st.QuarantinedBytes += uint64(bad.size)
 	}
@@ -227,9 +230,10 @@ func (d *disk) state() DiskState {
 	}
 	st.Free = min(space.Free, st.Capacity-min(st.Used, st.Capacity))
 	st.Inodes, st.FreeInodes = space.Inodes, space.FreeInodes
-	if st.Full {
+	if st.Full || st.Drain != nil {
 		st.Room = 0
 	}
+	st.NearlyFull = st.NearlyFull || st.Drain != nil
 	return st
 }
 

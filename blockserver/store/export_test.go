@@ -17,6 +17,15 @@ func (s *Store) SpendAllowance() {
 	}
 }
 
+// HasWaitingMove reports whether a move waits for a lookup of h.
+func (s *Store) HasWaitingMove(h protocol.Hash) bool {
+	isFree := s.lookups[h[1]].TryRLock()
+	if isFree {
+		s.lookups[h[1]].RUnlock()
+	}
+	return !isFree
+}
+
 // WithoutEvent returns the bytes of a batch without its entries of one kind. Other bytes come
 // back as they are.
 func WithoutEvent(b []byte, kind uint8) []byte {

@@ -47,6 +47,7 @@ func (s *Store) openNewestCopy(ctx context.Context, h protocol.Hash) (*Block, er
 		return nil, err
 	}
 	defer s.endOperation()
+	defer s.lookups.begin(h[1])()
 	var best *Block
 	var unknown error
 	for _, d := range s.disks {

@@ -24,6 +24,7 @@ func (s *Store) List(ctx context.Context, after protocol.Hash, limit int) (items
 
 // describeBlock returns the inventory item of h. It has no state if h has no file any more.
 func (s *Store) describeBlock(h protocol.Hash) Info {
+	defer s.lookups.begin(h[1])()
 	copies := s.findCopies(h)
 	for i := range copies {
 		if c := &copies[i]; c.err == nil {
@@ -90,6 +91,7 @@ func leafDigits(folder uint16) string {
 
 // listLeafHashes returns the hashes of one leaf folder on all disks, in order. It reads several disks in parallel.
 func (s *Store) listLeafHashes(leaf uint16, bad map[uint16][]protocol.Hash, atOnce int) ([]protocol.Hash, error) {
+	defer s.lookups.begin(byte(leaf))()
 	found, errs := make([][]protocol.Hash, len(s.disks)), make([]error, len(s.disks))
 	runInOrder(len(s.disks), atOnce, func(i int) bool {
 		if d := s.disks[i]; !d.retired.Load() {

@@ -55,6 +55,9 @@ func chooseMarkerFormat(encrypted, indexed bool) int {
 
 func (m marker) isIndexed() bool { return m.Format >= indexedMarkerFormat }
 
+// isRemoved reports whether the marker lists only the node's other disks (drain.go).
+func (m marker) isRemoved() bool { return len(m.Disks) > 0 && !slices.Contains(m.Disks, m.Disk) }
+
 func (m marker) encode() ([]byte, error) {
 	b, err := json.MarshalIndent(m, "", "  ")
 	return append(b, '\n'), err

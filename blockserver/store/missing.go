@@ -95,23 +95,34 @@ func (s *Store) ForgetDisk(id protocol.ID) error {
 	if at < 0 {
 		return s.explainForgetRefusal(id)
 	}
-	for _, d := range s.disks {
-		if d.retired.Load() {
-			continue
-		}
-		d.marking.Lock()
-		m := d.currentMarker()
-		m.Disks = slices.DeleteFunc(slices.Clone(m.Disks), func(other protocol.ID) bool { return other == id })
-		err := d.writeMarker(m)
-		d.marking.Unlock()
-		if err != nil {
-			return err
-		}
+	if err := s.unlistOnAllDisks(id); err != nil {
+		return err
 	}
 	missing = slices.Delete(missing, at, at+1)
 	s.missing.Store(&missing)
 	s.log.Warn("disk forgotten", "disk", id)
 	return nil
+}
+
+// unlistOnAllDisks takes a disk out of the markers of the registered disks.
+func (s *Store) unlistOnAllDisks(id protocol.ID) error {
+	for _, d := range s.disks {
+		if d.retired.Load() {
+			continue
+		}
+		if err := d.unlistDisk(id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *disk) unlistDisk(id protocol.ID) error {
+	d.marking.Lock()
+	defer d.marking.Unlock()
+	m := d.currentMarker()
+	m.Disks = slices.DeleteFunc(slices.Clone(m.Disks), func(other protocol.ID) bool { return other == id })
+	return d.writeMarker(m)
 }
 
 func (s *Store) explainForgetRefusal(id protocol.ID) error {

@@ -58,6 +58,9 @@ func (s *Store) openDisks(cfg *Config) (err error) {
 	if err := s.runOnEachDisk((*disk).openAndLock); err != nil {
 		return err
 	}
+	if err := s.leaveOutRemoved(cfg); err != nil {
+		return err
+	}
 	agreed, err := s.resolveIdentity(cfg)
 	if err != nil {
 		return err
@@ -76,7 +79,8 @@ func (s *Store) openDisks(cfg *Config) (err error) {
 		return err
 	}
 	s.findShares()
-	return s.runOnEachDisk(func(d *disk) error { return d.recover(cfg.journal()) })
+	isTarget := len(s.disks) > 1
+	return s.runOnEachDisk(func(d *disk) error { return d.recover(cfg.journal(), isTarget) })
 }
 
 // runOnEachDisk runs one step of Open on every disk. It continues without the disks that

@@ -199,16 +199,17 @@ func (s *Store) putLocked(ctx context.Context, adm *admission, p encodedBlock, r
 	return s.storeNew(adm, p, v, r.purpose())
 }
 
-// storeNew writes a new file. If the disk fails meanwhile, it uses the next one.
+// storeNew writes a new file. If the disk fails or begins to drain meanwhile, it uses the next one.
 func (s *Store) storeNew(adm *admission, p encodedBlock, v protocol.Version, why purpose) (*held, error) {
 	size := blockfile.HeaderSize + int64(len(p.index)+len(p.stored))
 	for {
-		d, err := s.chooseDisk(why, size)
+		d, err := chooseDisk(s.disks, why, size)
 		if err != nil {
 			return nil, err
 		}
 		held, err := s.storeOnDisk(d, adm, p, v, why)
-		if err == nil || d.checkUsable() == nil {
+		isDiskGone := d.checkUsable() != nil || errors.Is(err, errDraining)
+		if err == nil || !isDiskGone {
 			return held, err
 		}
 	}
@@ -221,6 +222,9 @@ func (s *Store) storeOnDisk(d *disk, adm *admission, p encodedBlock, v protocol.
 		return nil, err
 	}
 	defer d.reserved.Add(-size)
+	if err := d.checkNotDraining(); err != nil { // A drain that begins later sees the reservation, and waits.
+		return nil, err
+	}
 	if why == forOrder { // Several writes may have chosen the disk at once, each without counting the others.
 		if err := d.checkRoom(why, 0); err != nil {
 			return nil, err

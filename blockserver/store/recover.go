@@ -11,8 +11,8 @@ import (
 )
 
 // recover prepares the files that the last process has left, so that the store can rely on
-// them.
-func (d *disk) recover(limit int64) (err error) {
+// them. isTarget means that blocks may move to this disk from another one.
+func (d *disk) recover(limit int64, isTarget bool) (err error) {
 	if d.acks, err = openAcks(d); err != nil {
 		return err
 	}
@@ -38,10 +38,17 @@ func (d *disk) recover(limit int64) (err error) {
 	if err := d.loadQuarantine(); err != nil {
 		return err
 	}
+	if err := d.loadDrain(); err != nil {
+		return err
+	}
 	if !counted {
 		if err := d.recountBlocks(); err != nil {
 			return err
 		}
+	}
+	if isTarget {
+		// The metaservers do not learn of moves, and ignore the loss of a disk that has registered with a count of zero.
+		d.acks.noteDurableCount(1)
 	}
 	// The journal's existing batches are no longer needed.
 	if err := d.acks.writeSlot(d.countsBefore(next), false); err != nil {

@@ -14,6 +14,7 @@
 //
 //	data/ashlar-disk.json        the marker: cluster, node, identity, disk
 //	data/ashlar-acks             the count of acknowledgements, two slots
+//	data/ashlar-draining         present while the blocks move to the node's other disks
 //	data/ashlar-folders.json     where the node's disks were last mounted, see package folders
 //	data/ashlar-journal-0        changes that may not be durable in block files; also -1
 //	data/ashlar-key.json         the key of an encrypted disk, wrapped; also -copy.json
@@ -40,7 +41,7 @@
 //   - Every change is in the journal, in order, before it is applied to the files. So after a crash each block's last
 //     change wins, no deleted file reappears, and the journal shows the number of files and their highest version.
 //   - Delete below: a block file is removed if and only if its version is below the version in the leader's delete
-//     order.
+//     order, or another disk of the node has a verified, durable copy with at least that version (move.go).
 //   - Bad is absent first: a bad copy is durably in quarantine before it is reported.
 //   - Absent is ENOENT: any other error is Disk, and says nothing about the file.
 //   - A failed sync is final: the disk acknowledges no more writes until the next restart.
@@ -142,6 +143,8 @@ type Store struct {
 	// place.
 	missing atomic.Pointer[[]MissingDisk]
 	aside   []string
+	// removed has the folders that Open has left out (drain.go).
+	removed map[protocol.ID]string
 	// failed receives a value when a disk fails.
 	failed chan struct{}
 	marks  Marks
@@ -151,6 +154,7 @@ type Store struct {
 	// moving has the lock of a block while its file is on its way to quarantine.
 	moving   *locks
 	scrubbed scrubbed
+	lookups  lookups
 
 	// admission is the current registration. It is nil before SetRegistration and after
 	// EndRegistration.
@@ -268,6 +272,9 @@ type DiskState struct {
 	Failure error
 	// Retired means that the disk has failed and the node is registered without it.
 	Retired bool
+	// Drain is nil unless the disk is draining or drained. IsRemoved means that the next Open leaves it out.
+	Drain     *DrainState
+	IsRemoved bool
 	// Key is the folder key; nil if the disk is unencrypted. RecoveryKey is the name of the recovery key that opens the
 	// disk, if one does.
 	Key         *atrest.Key

@@ -3,7 +3,9 @@
 package secure_test
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"regexp"
 	"slices"
@@ -28,14 +30,7 @@ func TestADiskDied(t *testing.T) {
 	p := deploy(t)
 	page := p.open("recover/disk")
 	kept := p.putMany("kept", 30)
-	awaitCopies := func() {
-		t.Helper()
-		p.await("all copies", func() bool {
-			s := p.status()
-			return s != nil && s.GetAtRiskBlocks() == 0 && !s.GetAtRiskAtMost()
-		})
-	}
-	awaitCopies()
+	p.await("all copies", p.hasAllCopies)
 
 	// The other nodes are down as well, so the dead disk may have had the last copies.
 	p.stop(blockHosts...)
@@ -79,7 +74,7 @@ func TestADiskDied(t *testing.T) {
 		_, err := os.Stat(point + "/blocks/ashlar-tls.pem")
 		return err == nil
 	})
-	awaitCopies()
+	p.await("all copies", p.hasAllCopies)
 	page.follow("Find and repair bit rot")
 
 	old := p.nodesAt("10.0.0.4")[0].GetNode()
@@ -95,8 +90,46 @@ func TestADiskDied(t *testing.T) {
 	})
 	p.follow(strings.Replace(steps[1], "ashlar disk forget --node 2", command, 1))
 	p.awaitNode("the new node in the layout", "10.0.0.4", func(n *pb.BlockNode) bool { return n.GetNode() != old && n.GetState() == pb.NodeState_NODE_STATE_UP })
-	awaitCopies()
+	p.await("all copies", p.hasAllCopies)
 	p.checkReadsBack("kept", kept)
+}
+
+// TestADiskOfABlockserverIsSwapped follows docs/recover/disk.md, while a program writes and reads.
+func TestADiskOfABlockserverIsSwapped(t *testing.T) {
+	p := deploy(t)
+	steps := p.open("recover/disk").blocks("Swap a disk of a separate blockserver", 3)
+	kept := p.putMany("kept", 60)
+	p.await("all copies", p.hasAllCopies)
+	node, old := p.nodesAt("10.0.0.4")[0].GetNode(), p.host("host4").root+"/srv/ashlar/disk1/blocks"
+	end := load(t, p.ctx, p.config("app", allEndpoints))
+
+	p.mount("host4", "/srv/ashlar/new")
+	p.follow(steps[0])
+	p.awaitDisk("works .*/new/blocks")
+	onHost := strings.NewReplacer(":/srv/", ":"+p.host("host4").root+"/srv/")
+	if out, err := p.try("you$", onHost.Replace("ashlar node remove 10.0.0.4:/srv/ashlar/disk1")); err == nil || !strings.Contains(out, "is not drained") {
+		t.Fatalf("a disk with blocks is not protected: %v: %s", err, out)
+	}
+	p.follow(onHost.Replace(steps[1]))
+	if _, err := os.Stat(old + "/ashlar-tls.pem"); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the key on the old disk: %v", err)
+	}
+	p.unmount("host4", "/srv/ashlar/disk1")
+	p.awaitWhole()
+	p.follow(steps[2])
+	p.awaitDisk("works .*/new/blocks")
+	p.awaitWhole()
+	end()
+	if now := p.nodesAt("10.0.0.4"); len(now) != 1 || now[0].GetNode() != node || now[0].GetBadDisks() > 0 {
+		t.Errorf("node %d has become %v", node, now)
+	}
+	p.stop("host5", "host6")
+	p.checkReadsBack("kept", kept)
+}
+
+func (p *production) hasAllCopies() bool {
+	s := p.status()
+	return s != nil && s.GetAtRiskBlocks() == 0 && !s.GetAtRiskAtMost()
 }
 
 func (p *production) awaitLog(name, text string) {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 )
@@ -31,21 +32,90 @@ func TestADiskIsSwappedInASmallStore(t *testing.T) {
 	}
 }
 
-func swapDisk(t *testing.T, disks int, has func(feature string) bool) {
-	m, copies := NewMachine(t, ashlar, nil), min(disks, 3)
-	line, create := []string{"old", "b", "c", "d"}[:disks], []string{"bucket", "create", "backups"}
-	if has("encryption") {
-		line = append(line, "--root-key-file", newRootKey(m))
-	}
+// formatBucketCreation returns the command that makes the bucket of a swap.
+func formatBucketCreation(nodes int, has func(feature string) bool) []string {
+	create := []string{"bucket", "create", "backups"}
 	if has("lock") {
 		create = append(create, "--lock", "--retention", "compliance:30d")
 	}
 	if has("code") {
-		create = append(create, "--code", fmt.Sprintf("%d+1", disks-1), "--code-writes", "on", "--block-size", "128KiB")
+		create = append(create, "--code", fmt.Sprintf("%d+1", nodes-1), "--code-writes", "on", "--block-size", "128KiB")
+	}
+	return create
+}
+
+func TestADiskIsSwappedWithSeparateRoles(t *testing.T) {
+	tier.Need(t, tier.Full)
+	for _, with := range []string{"nothing", "lock+code", "encryption", "lock+code+encryption"} {
+		t.Run(with, func(t *testing.T) {
+			t.Parallel()
+			swapDiskOfBlockserver(t, func(feature string) bool { return strings.Contains(with, feature) })
+		})
+	}
+}
+
+func swapDiskOfBlockserver(t *testing.T, has func(feature string) bool) {
+	dir, cfg := t.TempDir(), cluster.Config{Binary: ashlar, Metaservers: 1}
+	if has("encryption") {
+		cfg.Secrets = t.TempDir()
+	}
+	c, ctx := cluster.StartTest(t, cfg)
+	run := func(args ...string) {
+		t.Helper()
+		if out, err := c.Command(ctx, args...).CombinedOutput(); err != nil {
+			t.Fatalf("ashlar %q: %v: %s", args, err, out)
+		}
+	}
+	await := func(args ...string) {
+		t.Helper()
+		wait.Within(t, ctx, "ashlar "+strings.Join(args, " "), func() bool { return c.Command(ctx, args...).Run() == nil })
+	}
+	run(formatBucketCreation(len(c.Block), has)...)
+	content, file, back := randomBytes(3<<20), filepath.Join(dir, "file"), filepath.Join(dir, "back")
+	must(t, os.WriteFile(file, content, 0o600))
+	run("put", file, "backups/file")
+	sdk, err := c.Client(ctx)
+	must(t, err)
+	defer sdk.Close()
+	wait.Within(t, ctx, "all copies and shards", func() bool {
+		s, _ := sdk.Status(ctx)
+		return s.GetAtRiskIsListed() && s.GetAtRiskBlocks() == 0
+	})
+	// Nothing may hide a block that the swap loses.
+	run("resync", "pause", "redundancy", "rebuild")
+
+	node, disks := c.Block[0], []string{"--data", filepath.Join(dir, "new")}
+	must(t, node.Stop())
+	must(t, node.Start(disks...))
+	await("node", "drain", node.Data, "--wait")
+	run("node", "remove", node.Data)
+	must(t, node.Stop())
+	must(t, os.RemoveAll(node.Data))
+	must(t, node.Start(disks...))
+	await("node", "show", filepath.Join(dir, "new"))
+	if _, err := os.Stat(node.Data); err == nil {
+		t.Error("the folder of the removed disk was made again")
+	}
+
+	c.Block[1].Kill()
+	if !has("code") {
+		c.Block[2].Kill()
+	}
+	run("get", "backups/file", back)
+	if !slices.Equal([]byte(readFile(t, back)), content) {
+		t.Error("the object has other bytes")
+	}
+}
+
+func swapDisk(t *testing.T, disks int, has func(feature string) bool) {
+	m, copies := NewMachine(t, ashlar, nil), min(disks, 3)
+	line := []string{"old", "b", "c", "d"}[:disks]
+	if has("encryption") {
+		line = append(line, "--root-key-file", newRootKey(m))
 	}
 	m.Start(line...)
 	awaitStatus(m, "the store is whole", func(s status) bool { return s.hasCopies(copies) && len(s.Blockservers) == disks })
-	m.Run(create...)
+	m.Run(formatBucketCreation(disks, has)...)
 	content := randomBytes(3 << 20)
 	must(t, os.WriteFile(filepath.Join(m.Dir, "file"), content, 0o600))
 	m.Run("put", "file", "backups/file")

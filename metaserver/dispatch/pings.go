@@ -124,8 +124,10 @@ func (s *Sighting) update(st *pb.BlockserverStatus) {
 		s.Acks += d.GetAcks()
 		if d.GetFailure() == "" {
 			s.Devices, s.Disks = append(s.Devices, d.GetDevice()), append(s.Disks, d)
-			s.Free += d.GetFreeBytes()
-			s.Full = s.Full && d.GetFull()
+			if d.GetDrain() == nil {
+				s.Free += d.GetFreeBytes()
+				s.Full = s.Full && d.GetFull()
+			}
 			if d.GetFull() {
 				s.FullDisks++
 			}

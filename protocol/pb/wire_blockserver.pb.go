@@ -197,6 +197,56 @@ func (InventoryRequest_Kind) EnumDescriptor() ([]byte, []int) {
 	return file_wire_blockserver_proto_rawDescGZIP(), []int{5, 0}
 }
 
+type DrainDiskRequest_Action int32
+
+const (
+	DrainDiskRequest_START  DrainDiskRequest_Action = 0
+	DrainDiskRequest_CANCEL DrainDiskRequest_Action = 1
+	// Refused unless the disk is drained. The error is Unavailable until the node has closed it and erased its keys.
+	DrainDiskRequest_REMOVE DrainDiskRequest_Action = 2
+)
+
+// Enum value maps for DrainDiskRequest_Action.
+var (
+	DrainDiskRequest_Action_name = map[int32]string{
+		0: "START",
+		1: "CANCEL",
+		2: "REMOVE",
+	}
+	DrainDiskRequest_Action_value = map[string]int32{
+		"START":  0,
+		"CANCEL": 1,
+		"REMOVE": 2,
+	}
+)
+
+func (x DrainDiskRequest_Action) Enum() *DrainDiskRequest_Action {
+	p := new(DrainDiskRequest_Action)
+	*p = x
+	return p
+}
+
+func (x DrainDiskRequest_Action) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (DrainDiskRequest_Action) Descriptor() protoreflect.EnumDescriptor {
+	return file_wire_blockserver_proto_enumTypes[3].Descriptor()
+}
+
+func (DrainDiskRequest_Action) Type() protoreflect.EnumType {
+	return &file_wire_blockserver_proto_enumTypes[3]
+}
+
+func (x DrainDiskRequest_Action) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use DrainDiskRequest_Action.Descriptor instead.
+func (DrainDiskRequest_Action) EnumDescriptor() ([]byte, []int) {
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{13, 0}
+}
+
 // ScrubRequest changes how a blockserver verifies its files.
 type ScrubRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -835,7 +885,9 @@ type DiskStatus struct {
 	// Absent if the disk has failed.
 	Room *DiskRoom `protobuf:"bytes,460,opt,name=room,proto3" json:"room,omitempty"`
 	// The disk takes no copies or shards that can wait (Order.can_wait).
-	NearlyFull    bool `protobuf:"varint,1150,opt,name=nearly_full,json=nearlyFull,proto3" json:"nearly_full,omitempty"`
+	NearlyFull bool `protobuf:"varint,1150,opt,name=nearly_full,json=nearlyFull,proto3" json:"nearly_full,omitempty"`
+	// Absent unless the disk's blocks move to the node's other disks, or have moved.
+	Drain         *DiskDrain `protobuf:"bytes,1390,opt,name=drain,proto3" json:"drain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1031,6 +1083,68 @@ func (x *DiskStatus) GetNearlyFull() bool {
 	return false
 }
 
+func (x *DiskStatus) GetDrain() *DiskDrain {
+	if x != nil {
+		return x.Drain
+	}
+	return nil
+}
+
+// DiskDrain is the progress of a drain. DiskStatus has the blocks that are left.
+type DiskDrain struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The disk holds nothing that the node needs.
+	Done bool `protobuf:"varint,1,opt,name=done,proto3" json:"done,omitempty"`
+	// Why the last pass has left blocks behind; the node tries again.
+	Problem       string `protobuf:"bytes,2,opt,name=problem,proto3" json:"problem,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiskDrain) Reset() {
+	*x = DiskDrain{}
+	mi := &file_wire_blockserver_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskDrain) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskDrain) ProtoMessage() {}
+
+func (x *DiskDrain) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_blockserver_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskDrain.ProtoReflect.Descriptor instead.
+func (*DiskDrain) Descriptor() ([]byte, []int) {
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *DiskDrain) GetDone() bool {
+	if x != nil {
+		return x.Done
+	}
+	return false
+}
+
+func (x *DiskDrain) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
 // DiskRoom says how many more bytes of clients' blocks a data folder takes before it is full.
 type DiskRoom struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1048,7 +1162,7 @@ type DiskRoom struct {
 
 func (x *DiskRoom) Reset() {
 	*x = DiskRoom{}
-	mi := &file_wire_blockserver_proto_msgTypes[9]
+	mi := &file_wire_blockserver_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1060,7 +1174,7 @@ func (x *DiskRoom) String() string {
 func (*DiskRoom) ProtoMessage() {}
 
 func (x *DiskRoom) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_blockserver_proto_msgTypes[9]
+	mi := &file_wire_blockserver_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1073,7 +1187,7 @@ func (x *DiskRoom) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskRoom.ProtoReflect.Descriptor instead.
 func (*DiskRoom) Descriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{9}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DiskRoom) GetBytes() uint64 {
@@ -1125,7 +1239,7 @@ type ForgetDiskRequest struct {
 
 func (x *ForgetDiskRequest) Reset() {
 	*x = ForgetDiskRequest{}
-	mi := &file_wire_blockserver_proto_msgTypes[10]
+	mi := &file_wire_blockserver_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1137,7 +1251,7 @@ func (x *ForgetDiskRequest) String() string {
 func (*ForgetDiskRequest) ProtoMessage() {}
 
 func (x *ForgetDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_blockserver_proto_msgTypes[10]
+	mi := &file_wire_blockserver_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1150,7 +1264,7 @@ func (x *ForgetDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetDiskRequest.ProtoReflect.Descriptor instead.
 func (*ForgetDiskRequest) Descriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{10}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ForgetDiskRequest) GetDisk() []byte {
@@ -1175,7 +1289,7 @@ type ForgetDiskAnswer struct {
 
 func (x *ForgetDiskAnswer) Reset() {
 	*x = ForgetDiskAnswer{}
-	mi := &file_wire_blockserver_proto_msgTypes[11]
+	mi := &file_wire_blockserver_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1187,7 +1301,7 @@ func (x *ForgetDiskAnswer) String() string {
 func (*ForgetDiskAnswer) ProtoMessage() {}
 
 func (x *ForgetDiskAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_blockserver_proto_msgTypes[11]
+	mi := &file_wire_blockserver_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1200,7 +1314,97 @@ func (x *ForgetDiskAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetDiskAnswer.ProtoReflect.Descriptor instead.
 func (*ForgetDiskAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{11}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{12}
+}
+
+// DrainDiskRequest takes one step of retiring a disk that works. Every step can be repeated.
+type DrainDiskRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id in DiskStatus.disk.
+	Disk          []byte                  `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
+	Action        DrainDiskRequest_Action `protobuf:"varint,2,opt,name=action,proto3,enum=ashlar.v1.DrainDiskRequest_Action" json:"action,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DrainDiskRequest) Reset() {
+	*x = DrainDiskRequest{}
+	mi := &file_wire_blockserver_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DrainDiskRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DrainDiskRequest) ProtoMessage() {}
+
+func (x *DrainDiskRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_blockserver_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DrainDiskRequest.ProtoReflect.Descriptor instead.
+func (*DrainDiskRequest) Descriptor() ([]byte, []int) {
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *DrainDiskRequest) GetDisk() []byte {
+	if x != nil {
+		return x.Disk
+	}
+	return nil
+}
+
+func (x *DrainDiskRequest) GetAction() DrainDiskRequest_Action {
+	if x != nil {
+		return x.Action
+	}
+	return DrainDiskRequest_START
+}
+
+type DrainDiskAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DrainDiskAnswer) Reset() {
+	*x = DrainDiskAnswer{}
+	mi := &file_wire_blockserver_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DrainDiskAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DrainDiskAnswer) ProtoMessage() {}
+
+func (x *DrainDiskAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_blockserver_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DrainDiskAnswer.ProtoReflect.Descriptor instead.
+func (*DrainDiskAnswer) Descriptor() ([]byte, []int) {
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{14}
 }
 
 type BlockserverStatus struct {
@@ -1246,7 +1450,7 @@ type BlockserverStatus struct {
 
 func (x *BlockserverStatus) Reset() {
 	*x = BlockserverStatus{}
-	mi := &file_wire_blockserver_proto_msgTypes[12]
+	mi := &file_wire_blockserver_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1258,7 +1462,7 @@ func (x *BlockserverStatus) String() string {
 func (*BlockserverStatus) ProtoMessage() {}
 
 func (x *BlockserverStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_blockserver_proto_msgTypes[12]
+	mi := &file_wire_blockserver_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1271,7 +1475,7 @@ func (x *BlockserverStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockserverStatus.ProtoReflect.Descriptor instead.
 func (*BlockserverStatus) Descriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{12}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *BlockserverStatus) GetCluster() []byte {
@@ -1465,7 +1669,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_wire_blockserver_proto_msgTypes[13]
+	mi := &file_wire_blockserver_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1477,7 +1681,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_blockserver_proto_msgTypes[13]
+	mi := &file_wire_blockserver_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1490,7 +1694,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{13}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Order) GetId() uint64 {
@@ -1605,7 +1809,7 @@ type OrdersRequest struct {
 
 func (x *OrdersRequest) Reset() {
 	*x = OrdersRequest{}
-	mi := &file_wire_blockserver_proto_msgTypes[14]
+	mi := &file_wire_blockserver_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1617,7 +1821,7 @@ func (x *OrdersRequest) String() string {
 func (*OrdersRequest) ProtoMessage() {}
 
 func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_blockserver_proto_msgTypes[14]
+	mi := &file_wire_blockserver_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1630,7 +1834,7 @@ func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersRequest.ProtoReflect.Descriptor instead.
 func (*OrdersRequest) Descriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{14}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *OrdersRequest) GetGeneration() uint32 {
@@ -1716,7 +1920,7 @@ type OrderAnswer struct {
 
 func (x *OrderAnswer) Reset() {
 	*x = OrderAnswer{}
-	mi := &file_wire_blockserver_proto_msgTypes[15]
+	mi := &file_wire_blockserver_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1728,7 +1932,7 @@ func (x *OrderAnswer) String() string {
 func (*OrderAnswer) ProtoMessage() {}
 
 func (x *OrderAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_blockserver_proto_msgTypes[15]
+	mi := &file_wire_blockserver_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1741,7 +1945,7 @@ func (x *OrderAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderAnswer.ProtoReflect.Descriptor instead.
 func (*OrderAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{15}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *OrderAnswer) GetId() uint64 {
@@ -1814,7 +2018,7 @@ type OrdersAnswer struct {
 
 func (x *OrdersAnswer) Reset() {
 	*x = OrdersAnswer{}
-	mi := &file_wire_blockserver_proto_msgTypes[16]
+	mi := &file_wire_blockserver_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1826,7 +2030,7 @@ func (x *OrdersAnswer) String() string {
 func (*OrdersAnswer) ProtoMessage() {}
 
 func (x *OrdersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_blockserver_proto_msgTypes[16]
+	mi := &file_wire_blockserver_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1839,7 +2043,7 @@ func (x *OrdersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersAnswer.ProtoReflect.Descriptor instead.
 func (*OrdersAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{16}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *OrdersAnswer) GetAnswers() []*OrderAnswer {
@@ -1938,7 +2142,7 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\rR\x04node\x12 \n" +
 	"\vincarnation\x18\x04 \x01(\x04R\vincarnation\x12<\n" +
 	"\x0funchanged_below\x18\x80\x05 \x01(\v2\x12.ashlar.v1.VersionR\x0eunchangedBelow\x12\x13\n" +
-	"\x04busy\x18\x81\x05 \x01(\bR\x04busy\"\xc3\x05\n" +
+	"\x04busy\x18\x81\x05 \x01(\bR\x04busy\"\xf0\x05\n" +
 	"\n" +
 	"DiskStatus\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
@@ -1972,7 +2176,12 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"encryption\x12(\n" +
 	"\x04room\x18\xcc\x03 \x01(\v2\x13.ashlar.v1.DiskRoomR\x04room\x12 \n" +
 	"\vnearly_full\x18\xfe\b \x01(\bR\n" +
-	"nearlyFull\"\xca\x01\n" +
+	"nearlyFull\x12+\n" +
+	"\x05drain\x18\xee\n" +
+	" \x01(\v2\x14.ashlar.v1.DiskDrainR\x05drain\"9\n" +
+	"\tDiskDrain\x12\x12\n" +
+	"\x04done\x18\x01 \x01(\bR\x04done\x12\x18\n" +
+	"\aproblem\x18\x02 \x01(\tR\aproblem\"\xca\x01\n" +
 	"\bDiskRoom\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\x12\x1f\n" +
 	"\vfile_system\x18\x02 \x01(\x04R\n" +
@@ -1984,7 +2193,17 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x1f\n" +
 	"\vaccept_loss\x18\x02 \x01(\bR\n" +
 	"acceptLoss\"\x12\n" +
-	"\x10ForgetDiskAnswer\"\x99\x06\n" +
+	"\x10ForgetDiskAnswer\"\x8f\x01\n" +
+	"\x10DrainDiskRequest\x12\x12\n" +
+	"\x04disk\x18\x01 \x01(\fR\x04disk\x12:\n" +
+	"\x06action\x18\x02 \x01(\x0e2\".ashlar.v1.DrainDiskRequest.ActionR\x06action\"+\n" +
+	"\x06Action\x12\t\n" +
+	"\x05START\x10\x00\x12\n" +
+	"\n" +
+	"\x06CANCEL\x10\x01\x12\n" +
+	"\n" +
+	"\x06REMOVE\x10\x02\"\x11\n" +
+	"\x0fDrainDiskAnswer\"\x99\x06\n" +
 	"\x11BlockserverStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\rR\x04node\x12 \n" +
@@ -2076,65 +2295,71 @@ func file_wire_blockserver_proto_rawDescGZIP() []byte {
 	return file_wire_blockserver_proto_rawDescData
 }
 
-var file_wire_blockserver_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_wire_blockserver_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_wire_blockserver_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_wire_blockserver_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_wire_blockserver_proto_goTypes = []any{
-	(OrderKind)(0),             // 0: ashlar.v1.OrderKind
-	(ScrubRequest_Action)(0),   // 1: ashlar.v1.ScrubRequest.Action
-	(InventoryRequest_Kind)(0), // 2: ashlar.v1.InventoryRequest.Kind
-	(*ScrubRequest)(nil),       // 3: ashlar.v1.ScrubRequest
-	(*ScrubAnswer)(nil),        // 4: ashlar.v1.ScrubAnswer
-	(*Ack)(nil),                // 5: ashlar.v1.Ack
-	(*TouchRequest)(nil),       // 6: ashlar.v1.TouchRequest
-	(*TouchAnswer)(nil),        // 7: ashlar.v1.TouchAnswer
-	(*InventoryRequest)(nil),   // 8: ashlar.v1.InventoryRequest
-	(*InventoryItem)(nil),      // 9: ashlar.v1.InventoryItem
-	(*InventoryPage)(nil),      // 10: ashlar.v1.InventoryPage
-	(*DiskStatus)(nil),         // 11: ashlar.v1.DiskStatus
-	(*DiskRoom)(nil),           // 12: ashlar.v1.DiskRoom
-	(*ForgetDiskRequest)(nil),  // 13: ashlar.v1.ForgetDiskRequest
-	(*ForgetDiskAnswer)(nil),   // 14: ashlar.v1.ForgetDiskAnswer
-	(*BlockserverStatus)(nil),  // 15: ashlar.v1.BlockserverStatus
-	(*Order)(nil),              // 16: ashlar.v1.Order
-	(*OrdersRequest)(nil),      // 17: ashlar.v1.OrdersRequest
-	(*OrderAnswer)(nil),        // 18: ashlar.v1.OrderAnswer
-	(*OrdersAnswer)(nil),       // 19: ashlar.v1.OrdersAnswer
-	(*Version)(nil),            // 20: ashlar.v1.Version
-	(*Scrub)(nil),              // 21: ashlar.v1.Scrub
-	(*FolderEncryption)(nil),   // 22: ashlar.v1.FolderEncryption
-	(*Link)(nil),               // 23: ashlar.v1.Link
-	(*Recipe)(nil),             // 24: ashlar.v1.Recipe
-	(Outcome)(0),               // 25: ashlar.v1.Outcome
+	(OrderKind)(0),               // 0: ashlar.v1.OrderKind
+	(ScrubRequest_Action)(0),     // 1: ashlar.v1.ScrubRequest.Action
+	(InventoryRequest_Kind)(0),   // 2: ashlar.v1.InventoryRequest.Kind
+	(DrainDiskRequest_Action)(0), // 3: ashlar.v1.DrainDiskRequest.Action
+	(*ScrubRequest)(nil),         // 4: ashlar.v1.ScrubRequest
+	(*ScrubAnswer)(nil),          // 5: ashlar.v1.ScrubAnswer
+	(*Ack)(nil),                  // 6: ashlar.v1.Ack
+	(*TouchRequest)(nil),         // 7: ashlar.v1.TouchRequest
+	(*TouchAnswer)(nil),          // 8: ashlar.v1.TouchAnswer
+	(*InventoryRequest)(nil),     // 9: ashlar.v1.InventoryRequest
+	(*InventoryItem)(nil),        // 10: ashlar.v1.InventoryItem
+	(*InventoryPage)(nil),        // 11: ashlar.v1.InventoryPage
+	(*DiskStatus)(nil),           // 12: ashlar.v1.DiskStatus
+	(*DiskDrain)(nil),            // 13: ashlar.v1.DiskDrain
+	(*DiskRoom)(nil),             // 14: ashlar.v1.DiskRoom
+	(*ForgetDiskRequest)(nil),    // 15: ashlar.v1.ForgetDiskRequest
+	(*ForgetDiskAnswer)(nil),     // 16: ashlar.v1.ForgetDiskAnswer
+	(*DrainDiskRequest)(nil),     // 17: ashlar.v1.DrainDiskRequest
+	(*DrainDiskAnswer)(nil),      // 18: ashlar.v1.DrainDiskAnswer
+	(*BlockserverStatus)(nil),    // 19: ashlar.v1.BlockserverStatus
+	(*Order)(nil),                // 20: ashlar.v1.Order
+	(*OrdersRequest)(nil),        // 21: ashlar.v1.OrdersRequest
+	(*OrderAnswer)(nil),          // 22: ashlar.v1.OrderAnswer
+	(*OrdersAnswer)(nil),         // 23: ashlar.v1.OrdersAnswer
+	(*Version)(nil),              // 24: ashlar.v1.Version
+	(*Scrub)(nil),                // 25: ashlar.v1.Scrub
+	(*FolderEncryption)(nil),     // 26: ashlar.v1.FolderEncryption
+	(*Link)(nil),                 // 27: ashlar.v1.Link
+	(*Recipe)(nil),               // 28: ashlar.v1.Recipe
+	(Outcome)(0),                 // 29: ashlar.v1.Outcome
 }
 var file_wire_blockserver_proto_depIdxs = []int32{
 	1,  // 0: ashlar.v1.ScrubRequest.action:type_name -> ashlar.v1.ScrubRequest.Action
-	20, // 1: ashlar.v1.Ack.version:type_name -> ashlar.v1.Version
-	20, // 2: ashlar.v1.TouchRequest.version:type_name -> ashlar.v1.Version
-	5,  // 3: ashlar.v1.TouchAnswer.acks:type_name -> ashlar.v1.Ack
+	24, // 1: ashlar.v1.Ack.version:type_name -> ashlar.v1.Version
+	24, // 2: ashlar.v1.TouchRequest.version:type_name -> ashlar.v1.Version
+	6,  // 3: ashlar.v1.TouchAnswer.acks:type_name -> ashlar.v1.Ack
 	2,  // 4: ashlar.v1.InventoryRequest.kind:type_name -> ashlar.v1.InventoryRequest.Kind
-	20, // 5: ashlar.v1.InventoryItem.version:type_name -> ashlar.v1.Version
-	9,  // 6: ashlar.v1.InventoryPage.items:type_name -> ashlar.v1.InventoryItem
-	20, // 7: ashlar.v1.InventoryPage.unchanged_below:type_name -> ashlar.v1.Version
-	21, // 8: ashlar.v1.DiskStatus.scrub:type_name -> ashlar.v1.Scrub
-	22, // 9: ashlar.v1.DiskStatus.encryption:type_name -> ashlar.v1.FolderEncryption
-	12, // 10: ashlar.v1.DiskStatus.room:type_name -> ashlar.v1.DiskRoom
-	11, // 11: ashlar.v1.BlockserverStatus.disks:type_name -> ashlar.v1.DiskStatus
-	20, // 12: ashlar.v1.BlockserverStatus.highest_seen:type_name -> ashlar.v1.Version
-	20, // 13: ashlar.v1.BlockserverStatus.first_lock:type_name -> ashlar.v1.Version
-	23, // 14: ashlar.v1.BlockserverStatus.bad_links:type_name -> ashlar.v1.Link
-	0,  // 15: ashlar.v1.Order.kind:type_name -> ashlar.v1.OrderKind
-	20, // 16: ashlar.v1.Order.version:type_name -> ashlar.v1.Version
-	24, // 17: ashlar.v1.Order.recipe:type_name -> ashlar.v1.Recipe
-	16, // 18: ashlar.v1.OrdersRequest.orders:type_name -> ashlar.v1.Order
-	25, // 19: ashlar.v1.OrderAnswer.outcome:type_name -> ashlar.v1.Outcome
-	5,  // 20: ashlar.v1.OrderAnswer.ack:type_name -> ashlar.v1.Ack
-	24, // 21: ashlar.v1.OrderAnswer.surveyed:type_name -> ashlar.v1.Recipe
-	18, // 22: ashlar.v1.OrdersAnswer.answers:type_name -> ashlar.v1.OrderAnswer
-	23, // [23:23] is the sub-list for method output_type
-	23, // [23:23] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	24, // 5: ashlar.v1.InventoryItem.version:type_name -> ashlar.v1.Version
+	10, // 6: ashlar.v1.InventoryPage.items:type_name -> ashlar.v1.InventoryItem
+	24, // 7: ashlar.v1.InventoryPage.unchanged_below:type_name -> ashlar.v1.Version
+	25, // 8: ashlar.v1.DiskStatus.scrub:type_name -> ashlar.v1.Scrub
+	26, // 9: ashlar.v1.DiskStatus.encryption:type_name -> ashlar.v1.FolderEncryption
+	14, // 10: ashlar.v1.DiskStatus.room:type_name -> ashlar.v1.DiskRoom
+	13, // 11: ashlar.v1.DiskStatus.drain:type_name -> ashlar.v1.DiskDrain
+	3,  // 12: ashlar.v1.DrainDiskRequest.action:type_name -> ashlar.v1.DrainDiskRequest.Action
+	12, // 13: ashlar.v1.BlockserverStatus.disks:type_name -> ashlar.v1.DiskStatus
+	24, // 14: ashlar.v1.BlockserverStatus.highest_seen:type_name -> ashlar.v1.Version
+	24, // 15: ashlar.v1.BlockserverStatus.first_lock:type_name -> ashlar.v1.Version
+	27, // 16: ashlar.v1.BlockserverStatus.bad_links:type_name -> ashlar.v1.Link
+	0,  // 17: ashlar.v1.Order.kind:type_name -> ashlar.v1.OrderKind
+	24, // 18: ashlar.v1.Order.version:type_name -> ashlar.v1.Version
+	28, // 19: ashlar.v1.Order.recipe:type_name -> ashlar.v1.Recipe
+	20, // 20: ashlar.v1.OrdersRequest.orders:type_name -> ashlar.v1.Order
+	29, // 21: ashlar.v1.OrderAnswer.outcome:type_name -> ashlar.v1.Outcome
+	6,  // 22: ashlar.v1.OrderAnswer.ack:type_name -> ashlar.v1.Ack
+	28, // 23: ashlar.v1.OrderAnswer.surveyed:type_name -> ashlar.v1.Recipe
+	22, // 24: ashlar.v1.OrdersAnswer.answers:type_name -> ashlar.v1.OrderAnswer
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_wire_blockserver_proto_init() }
@@ -2151,8 +2376,8 @@ func file_wire_blockserver_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_blockserver_proto_rawDesc), len(file_wire_blockserver_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   17,
+			NumEnums:      4,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

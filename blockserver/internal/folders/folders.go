@@ -134,7 +134,7 @@ func (s *Set) refuseAtStart(f *folder, seen sight, hasOtherDisk bool) error {
 		return nil
 	case hasOtherDisk && s.isVacant(f):
 		return s.checkReplacement(f, seen)
-	case seen.absentMount != "":
+	case seen.absentMount != "", hasOtherDisk && seen.isEmpty && s.hasHadDisk(f):
 		return seen.explainEmpty(f)
 	}
 	return nil
@@ -228,7 +228,9 @@ func (s *Set) AwaitChange(ctx context.Context, open *store.Store, mayClose func(
 	for sleep.ToTick(ctx, lookEvery) {
 		var working []*folder
 		var failed []protocol.ID
+		hasRemoved := false
 		for _, d := range open.Disks() {
+			hasRemoved = hasRemoved || d.IsRemoved
 			if d.Failure == nil {
 				working = append(working, s.findFolder(d.Path))
 			} else {
@@ -249,7 +251,9 @@ func (s *Set) AwaitChange(ctx context.Context, open *store.Store, mayClose func(
 			}
 			replacements = nil
 		}
-		if len(returned)+len(replacements) == 0 && !closes {
+		// The store itself leaves out a removed disk, at its next opening.
+		closesRemoved := hasRemoved && len(failed) == 0
+		if len(returned)+len(replacements) == 0 && !closes && !closesRemoved {
 			continue
 		}
 		for _, f := range slices.Concat(returned, replacements) {

@@ -74,6 +74,11 @@ func (s *Set) isVacant(f *folder) bool {
 	return s.findEntry(func(e entry) bool { return e.Path == f.path }).IsForgotten
 }
 
+// hasHadDisk keeps the folder of a removed disk from being made again.
+func (s *Set) hasHadDisk(f *folder) bool {
+	return !s.findEntry(func(e entry) bool { return e.Path == f.path }).Disk.IsZero()
+}
+
 func (s *Set) isForgotten(disk protocol.ID) bool {
 	return s.findEntry(func(e entry) bool { return e.Disk == disk }).IsForgotten
 }
@@ -116,8 +121,8 @@ func (s *Set) NoteOpened(open *store.Store) {
 	isObsolete := func(e entry) bool {
 		isReplaced := slices.ContainsFunc(present, func(now entry) bool { return now.Disk == e.Disk || now.Path == e.Path })
 		isMissing := slices.ContainsFunc(open.MissingDisks(), func(d store.MissingDisk) bool { return d.ID == e.Disk })
-		isVacancy := e.IsForgotten && slices.ContainsFunc(s.folders, func(f *folder) bool { return f.path == e.Path })
-		return isReplaced || !isMissing && !isVacancy
+		isConfigured := slices.ContainsFunc(s.folders, func(f *folder) bool { return f.path == e.Path })
+		return isReplaced || !isMissing && !isConfigured
 	}
 	s.changeRecord(open, func(old []entry) []entry { return append(present, slices.DeleteFunc(old, isObsolete)...) })
 }

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"net/http"
@@ -18,7 +19,7 @@ type Disk struct {
 	// Disk is the disk's permanent id. For a missing disk, Path is its last folder, if the node knows that.
 	Disk string `json:"disk"`
 	Path string `json:"path"`
-	// State is "works", "full", "failed" or "missing". Why explains the last two.
+	// State is "works", "full", "drained", "draining", "failed" or "missing". Why explains the last two, and a drain that waits.
 	State         string `json:"state"`
 	Why           string `json:"why,omitempty"`
 	CapacityBytes uint64 `json:"capacity_bytes"`
@@ -63,11 +64,15 @@ func DisksOf(node uint32, s *pb.BlockserverStatus) []Disk {
 			state = "missing"
 		case d.GetFailure() != "":
 			state = "failed"
+		case d.GetDrain().GetDone():
+			state = "drained"
+		case d.GetDrain() != nil:
+			state = "draining"
 		case d.GetFull():
 			state = "full"
 		}
 		out = append(out, Disk{
-			Node: node, Disk: hex.EncodeToString(d.GetDisk()), Path: d.GetPath(), State: state, Why: d.GetFailure(),
+			Node: node, Disk: hex.EncodeToString(d.GetDisk()), Path: d.GetPath(), State: state, Why: cmp.Or(d.GetFailure(), d.GetDrain().GetProblem()),
 			CapacityBytes: d.GetCapacityBytes(), UsedBytes: d.GetUsedBytes(), FreeBytes: d.GetFreeBytes(),
 			Inodes: d.GetInodes(), FreeInodes: d.GetFreeInodes(), Blocks: d.GetBlocks(), Quarantined: d.GetQuarantined(),
 			Encryption: encryptionText(d.GetEncryption()),

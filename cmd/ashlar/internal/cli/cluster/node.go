@@ -26,15 +26,16 @@ func NodeCommand(a *app.App) *cobra.Command {
 			"below start the other states. A new node in a cluster with data gets blocks only after\n" +
 			"`ashlar layout apply --add`.\n\n" +
 			"N is the number of a node. Its address, its machine, its folder or MACHINE:FOLDER work too, if only one\n" +
-			"node has them.",
+			"node has them. If a blockserver has several disks, drain, cancel-drain and remove take a folder to mean\n" +
+			"only that disk.",
 	}
 	cmd.AddCommand(
 		nodeListCommand(a),
 		nodeVerbCommand(a, "show N", "Show one node", func(ctx context.Context, c *admin.Client, n uint32) error { return printNode(ctx, a, c, n) }),
 		nodeDrainCommand(a),
-		nodeVerbCommand(a, "cancel-drain N", "Undo a drain", func(ctx context.Context, c *admin.Client, n uint32) error {
+		acceptDisks(a, nodeVerbCommand(a, "cancel-drain N", "Undo a drain", func(ctx context.Context, c *admin.Client, n uint32) error {
 			return cancelDrain(ctx, a, c, n)
-		}),
+		}), cancelDiskDrain),
 		nodeMaintenanceCommand(a), nodeRemoveCommand(a), nodeMayStopCommand(a), nodeSettingsCommand(a),
 	)
 	return cmd

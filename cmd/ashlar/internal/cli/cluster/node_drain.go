@@ -40,9 +40,12 @@ func nodeDrainCommand(a *app.App) *cobra.Command {
 		"cluster.\n\n" +
 		"`ashlar node show` shows the progress of the drain and what it is waiting for.\n" +
 		"`ashlar node cancel-drain` undoes the drain.\n\n" +
+		"The folder of one of several disks of a blockserver drains only that disk, onto the node's others.\n" +
+		"`ashlar disk list` shows the progress of that.\n\n" +
 		"--machine drains all nodes of machines of `ashlar server`, and can be repeated. With --wait, it also\n" +
 		"waits until the quorum does not need them. Then stop them, and run `ashlar node remove --machine`."
 	cmd.Example = "  ashlar node drain 4 --wait\n  ashlar node remove 4\n  ashlar node drain --machine host4,host5 --wait"
+	acceptDisks(a, cmd, func(ctx context.Context, d *oneDisk) error { return drainDisk(ctx, d, wait) })
 	acceptMachines(cmd, "`names` or hosts of machines, as ashlar node list shows them", func(ctx context.Context, names []string) error {
 		return drainMachines(ctx, a, names, wait)
 	})

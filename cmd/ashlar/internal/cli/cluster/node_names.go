@@ -98,13 +98,19 @@ func findNode(ctx context.Context, a *app.App, name string) (uint32, error) {
 	return matchNode(report.NodesOf(list), name, func(nodes []report.Node) nodeFolders { return nodeFolders{}.complete(ctx, a, nodes...) })
 }
 
-func matchNode(nodes []report.Node, name string, readFolders func([]report.Node) nodeFolders) (uint32, error) {
-	machine, folder := name, ""
+// splitNodeName returns the parts of MACHINE, FOLDER or MACHINE:FOLDER.
+func splitNodeName(name string) (machine, folder string) {
 	if strings.HasPrefix(name, "/") {
-		machine, folder = "", name
-	} else if before, after, found := strings.Cut(name, ":/"); found {
-		machine, folder = before, "/"+after
+		return "", name
 	}
+	if before, after, found := strings.Cut(name, ":/"); found {
+		return before, "/" + after
+	}
+	return name, ""
+}
+
+func matchNode(nodes []report.Node, name string, readFolders func([]report.Node) nodeFolders) (uint32, error) {
+	machine, folder := splitNodeName(name)
 	// The first machine of a zone is named after it, and then the name means that machine.
 	isMachine := slices.ContainsFunc(nodes, func(n report.Node) bool { return machine != "" && n.MachineName() == machine })
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n report.Node) bool {

@@ -59,6 +59,7 @@ func nodeRemoveCommand(a *app.App) *cobra.Command {
 		"on other nodes: remove is refused if blocks would be left with too few copies, which it lists.\n" +
 		"It then also counts the objects that --accept-loss would damage, by bucket.\n\n" +
 		"With `ashlar server`, it returns when the metaserver on the node's disk has left the Raft group too.\n\n" +
+		"The folder of one of several disks of a blockserver removes only that disk, which must be drained.\n\n" +
 		"An automatic replication factor falls with the number of nodes. So one of two disks can be\n" +
 		"removed when it has died, if the other one has every block.\n\n" +
 		"--machine removes all nodes and metaservers of lost machines of `ashlar server`. It is refused if they\n" +
@@ -66,6 +67,7 @@ func nodeRemoveCommand(a *app.App) *cobra.Command {
 		"machine, beside its server. It then needs --accept-loss, because the last changes may be lost.\n" +
 		"While there is a quorum, a machine's host name, or its first label, also names it."
 	cmd.Example = "  ashlar node drain 4 --wait\n  ashlar node remove 4\n  ashlar node remove --machine host3"
+	acceptDisks(a, cmd, removeDisk)
 	acceptMachines(cmd, "`names` of lost or stopped machines, as under MACHINE or else ZONE in ashlar node list", func(ctx context.Context, names []string) error {
 		return giveUpMachines(ctx, a, names, loss)
 	})
