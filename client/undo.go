@@ -27,6 +27,7 @@ type UndoJob struct {
 	// Retagged counts the objects whose tags or ACL the senders have changed. The old values are not kept.
 	Retagged uint64 `json:"retagged"`
 	// PurgedToTrash and PurgedForGood mean that the senders have deleted object versions by id, anywhere in the bucket.
+	// PurgedForGood is also set if they have deleted an object whose versions have expired since.
 	PurgedToTrash bool `json:"purged_to_trash,omitempty"`
 	PurgedForGood bool `json:"purged_for_good,omitempty"`
 }

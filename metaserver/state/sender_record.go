@@ -188,6 +188,16 @@ func addChange(list []*record.Change, c *record.Change) []*record.Change {
 	return append(list, c)
 }
 
+// insertChange is addChange for a change that may be older than those in the list.
+func insertChange(list []*record.Change, c *record.Change) []*record.Change {
+	if slices.ContainsFunc(list, func(old *record.Change) bool { return old.By == c.By && old.UnixMs >= c.UnixMs }) {
+		return list
+	}
+	list = addChange(list, c)
+	slices.SortStableFunc(list, func(x, y *record.Change) int { return cmp.Compare(x.UnixMs, y.UnixMs) })
+	return list
+}
+
 // noteEnder records who ends the time of o as the newest version of its name.
 func (a *applier) noteEnder(o *record.Object) {
 	o.EndedBy, o.EndedAsOf = a.sender(), a.asked.asOf
@@ -208,6 +218,24 @@ func (a *applier) notePromotion(next *Stored, purged *record.Object) {
 		next.Returned.FollowsObject = false
 		next.Returned.Marker = purged
 	}
+}
+
+// noteLostDelete remembers the sender of a delete whose marker is about to be removed, unless the name has or gets an
+// object. Otherwise an undo would not notice that name once lifecycle rules have removed its last version.
+func (a *applier) noteLostDelete(v *Stored) {
+	if !v.DeleteMarker || !v.FollowsObject || !a.recordsGaps(v.Bucket) {
+		return
+	}
+	if v.Replaced != nil && a.findObject(keyObject(v.Bucket, v.Name)) != nil {
+		return
+	}
+	if v.Replaced == nil {
+		if next := a.findInHistory(v.Bucket, v.Name, v.Object); next != nil && !next.DeleteMarker {
+			return
+		}
+	}
+	deleted := firstPeriodOf(v.Object, nil).begun
+	a.changeVersionsPast(v.Bucket, func(p *record.VersionsPast) { p.LostDeletes = insertChange(p.LostDeletes, deleted) })
 }
 
 // noteUndelete records that v is put back into its old place. newest is the newest version until then, or nil.

@@ -115,15 +115,20 @@ func (a *applier) guardUndoneVersions(bucket string, second int64) error {
 	return nil
 }
 
-// notePurges reports in an undo whether its senders have removed object versions since the restore point.
+// notePurges reports in an undo whether versions are gone that its senders have deleted since the restore point.
 func (s *copyStep) notePurges() {
 	undo := s.job.Copy.Undo
+	if undo == nil {
+		return
+	}
+	past, byVersions := s.timelineOf(s.job.Bucket).Versions, pointintime.Is(VersionFromPB(s.job.Copy.At))
+	hasPurged := s.mayIncludeTheirs(past.GetPurges())
 	switch {
-	case undo == nil || !s.mayIncludeTheirs(s.timelineOf(s.job.Bucket).Versions.GetPurges()):
-	case pointintime.Is(VersionFromPB(s.job.Copy.At)):
-		undo.Purged = pb.UndoJob_FOR_GOOD
-	default:
+	case !byVersions && hasPurged:
 		undo.Purged = pb.UndoJob_IN_TRASH
+	case !byVersions:
+	case hasPurged, s.mayIncludeTheirs(past.GetLostDeletes()):
+		undo.Purged = pb.UndoJob_FOR_GOOD
 	}
 }
 

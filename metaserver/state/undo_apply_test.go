@@ -3,7 +3,6 @@ package state_test
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -87,11 +86,7 @@ func TestUndoOfAMoveTakesOneForEachSide(t *testing.T) {
 
 func TestUndoOfAnExpiry(t *testing.T) {
 	forEachHistory(t, func(t *testing.T, u *undoTest) {
-		rules, err := lifecycle.Encode(lifecycle.Config{Rules: []lifecycle.Rule{{ID: "wrong", Days: 1}}}, time.UnixMilli(u.nowMs))
-		if err != nil {
-			t.Fatal(err)
-		}
-		u.send("operator", updateBucketCommand("docs", &pb.BucketChange{Settings: []*pb.BucketSetting{{Kind: pb.SettingKind_SETTING_KIND_LIFECYCLE, Value: rules}}}))
+		u.setRules(lifecycle.Rule{ID: "wrong", Days: 1})
 		first := u.send("desk", textCommit("docs", "a", "1")).Version
 		u.nowMs += 3 * lifecycle.DayMs
 		at := u.now()
@@ -138,6 +133,58 @@ func TestUndoOfPurgedVersions(t *testing.T) {
 	if j := u.undo(u.now(), "", "laptop"); j.Copy.Undo.Purged != pb.UndoJob_NONE {
 		t.Errorf("an undo from a later time is %v", j)
 	}
+}
+
+// Lifecycle rules remove the deleted object and then its delete marker, so that nothing is left of the name.
+func TestUndoReportsADeleteWhoseVersionsHaveExpired(t *testing.T) {
+	u := newUndoTest(t, withVersions)
+	u.setRules(lifecycle.Rule{ID: "tidy", NoncurrentDays: 1, ExpiredMarkers: true})
+	put := func(name string) *pb.Version { return u.send("desk", textCommit("docs", name, "old")).Version }
+	remove := func(key, name string) *pb.Version {
+		u.remove(key, name)
+		return state.VersionToPB(u.Version())
+	}
+	expire := func(name string, versions ...*pb.Version) {
+		for _, first := range versions {
+			u.send("", expireCommand(&record.Expire{Bucket: "docs", Items: []*record.ExpireItem{{Name: name, First: first}}}))
+		}
+	}
+	wantPurged := func(at *pb.Version, who string, want pb.UndoJob_Purged) {
+		t.Helper()
+		if j := u.undo(at, "", who); j.Copy.Undo.Purged != want {
+			t.Errorf("the undo of %s is %v, and not %v", who, j, want)
+		}
+	}
+	put("kept")
+	early, late := put("early"), put("late")
+	earlyMarker := remove("laptop", "early")
+	before := u.now()
+	lateMarker, spareMarker := remove("laptop", "late"), remove("laptop", "late")
+	after := u.now()
+	u.nowMs += 3 * lifecycle.DayMs
+	expire("late", lateMarker, late, spareMarker)
+	expire("early", early, earlyMarker)
+	if versions, err := state.ListVersions(u.table, &pb.VersionListRequest{Bucket: "docs"}); err != nil || len(versions.Versions) != 1 {
+		t.Fatal(versions, err)
+	}
+	wantPurged(before, "laptop", pb.UndoJob_FOR_GOOD)
+	wantPurged(after, "laptop", pb.UndoJob_NONE)
+	wantPurged(before, "desk", pb.UndoJob_NONE)
+}
+
+func TestUndoMissesNothingIfAnotherHasRemovedTheMarker(t *testing.T) {
+	u := newUndoTest(t, withVersions)
+	u.put("desk", "uncovered", "old")
+	u.put("desk", "written", "old")
+	at := u.now()
+	u.send("desk", purgeCommand("docs", "uncovered", u.remove("laptop", "uncovered")))
+	marker := u.remove("laptop", "written")
+	u.put("desk", "written", "new")
+	u.send("desk", purgeCommand("docs", "written", marker))
+	if j, _ := u.finish(u.send("operator", undoCommand("docs", "", at, "laptop")).Version, 9); j.Copy.Undo.Purged != pb.UndoJob_NONE {
+		t.Errorf("the job is %v", j)
+	}
+	u.want("docs", "uncovered=old written=new")
 }
 
 // The owner has deleted these names last, and nothing is left to show that.

@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/lifecycle"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -62,6 +64,15 @@ func (u *undoTest) createBucket(bucket string) {
 		change.Versioning = versioningEnabled
 	}
 	u.send("operator", createBucketCommand(bucket, change))
+}
+
+func (u *undoTest) setRules(rules ...lifecycle.Rule) {
+	u.tb.Helper()
+	encoded, err := lifecycle.Encode(lifecycle.Config{Rules: rules}, time.UnixMilli(u.nowMs))
+	if err != nil {
+		u.tb.Fatal(err)
+	}
+	u.send("operator", updateBucketCommand("docs", &pb.BucketChange{Settings: []*pb.BucketSetting{{Kind: pb.SettingKind_SETTING_KIND_LIFECYCLE, Value: encoded}}}))
 }
 
 // forEachHistory runs test for a bucket with versioning, with a trash, and with both.

@@ -720,7 +720,10 @@ type VersionsPast struct {
 	// Some versions come from another store.
 	Imported bool `protobuf:"varint,4,opt,name=imported,proto3" json:"imported,omitempty"`
 	// From feature level 10 on: each sender's last removal of an object version, the oldest first.
-	Purges        []*Change `protobuf:"bytes,1400,rep,name=purges,proto3" json:"purges,omitempty"`
+	Purges []*Change `protobuf:"bytes,1400,rep,name=purges,proto3" json:"purges,omitempty"`
+	// From feature level 10 on: each sender's last delete whose marker was removed without bringing an object back, the
+	// oldest first.
+	LostDeletes   []*Change `protobuf:"bytes,1401,rep,name=lost_deletes,json=lostDeletes,proto3" json:"lost_deletes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -786,6 +789,13 @@ func (x *VersionsPast) GetImported() bool {
 func (x *VersionsPast) GetPurges() []*Change {
 	if x != nil {
 		return x.Purges
+	}
+	return nil
+}
+
+func (x *VersionsPast) GetLostDeletes() []*Change {
+	if x != nil {
+		return x.LostDeletes
 	}
 	return nil
 }
@@ -898,14 +908,16 @@ const file_record_snapshot_proto_rawDesc = "" +
 	"\x0fchanged_unix_ms\x18\xcd\b \x01(\x03R\rchangedUnixMs\x12+\n" +
 	"\x11requested_unix_ms\x18\xce\b \x01(\x03R\x0frequestedUnixMs\x121\n" +
 	"\x04lost\x18\xcf\b \x03(\v2\x1c.ashlar.record.v1.VersionGapR\x04lost\x12E\n" +
-	"\x0flost_if_refuted\x18\xd0\b \x03(\v2\x1c.ashlar.record.v1.VersionGapR\rlostIfRefuted\"\xd7\x01\n" +
+	"\x0flost_if_refuted\x18\xd0\b \x03(\v2\x1c.ashlar.record.v1.VersionGapR\rlostIfRefuted\"\x95\x02\n" +
 	"\fVersionsPast\x12!\n" +
 	"\ffirst_second\x18\x01 \x01(\x03R\vfirstSecond\x12#\n" +
 	"\rlatest_second\x18\x02 \x01(\x03R\flatestSecond\x120\n" +
 	"\x04gaps\x18\x03 \x03(\v2\x1c.ashlar.record.v1.VersionGapR\x04gaps\x12\x1a\n" +
 	"\bimported\x18\x04 \x01(\bR\bimported\x121\n" +
 	"\x06purges\x18\xf8\n" +
-	" \x03(\v2\x18.ashlar.record.v1.ChangeR\x06purges\"\x99\x02\n" +
+	" \x03(\v2\x18.ashlar.record.v1.ChangeR\x06purges\x12<\n" +
+	"\flost_deletes\x18\xf9\n" +
+	" \x03(\v2\x18.ashlar.record.v1.ChangeR\vlostDeletes\"\x99\x02\n" +
 	"\n" +
 	"VersionGap\x128\n" +
 	"\x05cause\x18\x01 \x01(\x0e2\".ashlar.record.v1.VersionGap.CauseR\x05cause\x12\x14\n" +
@@ -978,12 +990,13 @@ var file_record_snapshot_proto_depIdxs = []int32{
 	11, // 15: ashlar.record.v1.Past.lost_if_refuted:type_name -> ashlar.record.v1.VersionGap
 	11, // 16: ashlar.record.v1.VersionsPast.gaps:type_name -> ashlar.record.v1.VersionGap
 	14, // 17: ashlar.record.v1.VersionsPast.purges:type_name -> ashlar.record.v1.Change
-	0,  // 18: ashlar.record.v1.VersionGap.cause:type_name -> ashlar.record.v1.VersionGap.Cause
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	14, // 18: ashlar.record.v1.VersionsPast.lost_deletes:type_name -> ashlar.record.v1.Change
+	0,  // 19: ashlar.record.v1.VersionGap.cause:type_name -> ashlar.record.v1.VersionGap.Cause
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_record_snapshot_proto_init() }

@@ -743,6 +743,20 @@ func (m *VersionsPast) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.LostDeletes) > 0 {
+		for iNdEx := len(m.LostDeletes) - 1; iNdEx >= 0; iNdEx-- {
+			size, err := m.LostDeletes[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+			i--
+			dAtA[i] = 0x57
+			i--
+			dAtA[i] = 0xca
+		}
+	}
 	if len(m.Purges) > 0 {
 		for iNdEx := len(m.Purges) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.Purges[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -1130,6 +1144,12 @@ func (m *VersionsPast) SizeVT() (n int) {
 	}
 	if len(m.Purges) > 0 {
 		for _, e := range m.Purges {
+			l = e.SizeVT()
+			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
+	if len(m.LostDeletes) > 0 {
+		for _, e := range m.LostDeletes {
 			l = e.SizeVT()
 			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
@@ -2836,6 +2856,40 @@ func (m *VersionsPast) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Purges = append(m.Purges, &Change{})
 			if err := m.Purges[len(m.Purges)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
+		case 1401:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LostDeletes", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.LostDeletes = append(m.LostDeletes, &Change{})
+			if err := m.LostDeletes[len(m.LostDeletes)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex

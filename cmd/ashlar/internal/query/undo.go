@@ -73,14 +73,19 @@ func (p *RestorePlan) addUndone(page *client.UndoJob) {
 	p.Undo = *page
 }
 
-// WarnOfPurges returns what the user of an undo must know if its senders have deleted versions by id.
+// WarnOfPurges returns what the user of an undo must know if versions are gone that its senders have deleted.
 func WarnOfPurges(u client.UndoJob, bucket string) []string {
-	rows := "`ashlar audit --kind version-deleted --object " + bucket + "` lists them"
+	rows := func(kinds string) string {
+		return "`ashlar audit --kind " + kinds + " --object " + bucket + "` lists them"
+	}
 	switch {
 	case u.PurgedForGood:
-		return []string{"the sender has deleted object versions of this bucket for good, so names may be missing that are not listed here; " + rows}
+		return []string{
+			"the sender has deleted objects or versions of this bucket that are gone for good, so names may be missing that are not listed here; " +
+				rows("delete,version-deleted"),
+		}
 	case u.PurgedToTrash:
-		return []string{"the sender has deleted object versions of this bucket, and noncurrent ones stay in the trash; " + rows}
+		return []string{"the sender has deleted object versions of this bucket, and noncurrent ones stay in the trash; " + rows("version-deleted")}
 	}
 	return nil
 }

@@ -109,7 +109,7 @@ func (u *undoRun) run(ctx context.Context) error {
 		return &app.Partial{Reason: "the changes of " + text.Count(left, "name") + " cannot be taken back in full"}
 	}
 	if out.PurgedForGood {
-		return &app.Partial{Reason: "the versions that were deleted for good cannot be brought back"}
+		return &app.Partial{Reason: "the versions that are gone for good cannot be brought back"}
 	}
 	return nil
 }

@@ -41,7 +41,7 @@ func (s *restorePreviews) showUndo(r *web.Request) error {
 // Sender names the sender that the cluster has found for the undo.
 func (v restoreView) Sender() string { return report.SenderText(v.Plan.Undo.Who) }
 
-// Purges warns if the sender has deleted versions by id.
+// Purges warns if versions are gone that the sender has deleted.
 func (v restoreView) Purges() []string { return query.WarnOfPurges(v.Plan.Undo, v.Bucket) }
 
 // undoChanges starts the job of `ashlar undo`, whose preview the user has seen.
