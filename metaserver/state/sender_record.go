@@ -127,6 +127,10 @@ func (a *applier) sender() uint64 {
 	for _, name := range sender.Names {
 		a.indexSenderName(name)
 	}
+	if role, _, hasHolder := strings.Cut(o.certificate, "/"); hasHolder { // Listings show only the role of a certificate.
+		name := sender.Names[0]
+		a.store(keyInSenders(senderByName, senderCertificate+role, name.Owner, name.Id), name)
+	}
 	return a.asked.sender
 }
 

@@ -45,7 +45,7 @@ func TestSendersAreFoundByKeyUserAndRole(t *testing.T) {
 	for who, names := range map[string][]string{
 		"user/ann": {"first key", "in role", "second key"}, keyID("second"): {"second key"}, "role/ci": {"in role", "role"}, ci: {"in role", "role"},
 		"laptop": {"gateway", "session"}, "anonymous": {"public"}, "local-key/old": {"local"},
-		"certificate/admin/bob": {"login"}, "certificate/0123": {"login"},
+		"certificate/admin/bob": {"login"}, "certificate/0123": {"login"}, "certificate/admin": {"login"},
 	} {
 		if got, want := u.preview(at, who), strings.Join(names, " DELETE, ")+" DELETE"; got != want {
 			t.Errorf("an undo of %s would be %q, not %q", who, got, want)
@@ -53,6 +53,8 @@ func TestSendersAreFoundByKeyUserAndRole(t *testing.T) {
 	}
 	u.wantRefused(protocol.NotFound, `"user/anne"`, at, "laptop", "user/anne")
 	u.wantRefused(protocol.NotFound, `"desk"`, at, "desk")
+	u.putAs("other login", func(c *record.Command) { c.ByCertificate = "admin/eve 4567" })
+	u.wantRefused(protocol.InvalidArgument, "id/certificate/0123 or id/certificate/4567", at, "certificate/admin")
 }
 
 func TestAddSenders(t *testing.T) {
