@@ -6,11 +6,14 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver/state"
 )
@@ -30,8 +33,7 @@ func TestUndoOutlastsItsLeader(t *testing.T) {
 	v.attack.Strike()
 	v.Run("key", "revoke", "laptop")
 	v.attack.AwaitRefusal()
-	mistyped, _ := v.Try("undo", "photos", "--who", "laptpo", "--since", "1h")
-	expect(t, mistyped, "did you mean laptop?")
+	expectFailure(v.Machine, "did you mean laptop?", "undo", "photos", "--who", "laptpo", "--since", "1h")
 
 	leader := c.findLeader()
 	v.Run("gc", "set", "--tranquility", fmt.Sprint(state.MaxTranquilityPercent)) // so that the job pauses between its steps
@@ -59,6 +61,40 @@ func TestUndoOutlastsItsLeader(t *testing.T) {
 	}
 	v.attack.CheckRestoredWithUploads()
 	expect(t, v.Run("audit", "--kind", "restore"), "undoes the changes of laptop")
+}
+
+// The last release would ignore the senders, and restore everything.
+func TestUndoIsRefusedUntilSendersAreRecorded(t *testing.T) {
+	m := newMachines(t, "one")[0]
+	released := cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
+	t.Parallel()
+	must(t, os.WriteFile(filepath.Join(m.Dir, "file"), []byte("content"), 0o600))
+	put := func(name string) (version string) {
+		m.Run("put", "file", "photos/"+name)
+		return findMatch(t, m.Run("stat", "photos/"+name), `(?m)^version +(\S+)`)
+	}
+	who := "anybody"
+	undo := func(since string) []string { return []string{"undo", "photos", "--who", who, "--since", since} }
+	m.SetBinary(released)
+	m.Start("disk")
+	m.Run("bucket", "create", "photos", "--trash", "7d")
+	early := put("first")
+	put("second")
+	m.SetBinary(ashlar)
+	expectFailure(m, "has no undo", undo(early)...)
+
+	m.Stop()
+	m.Start("disk")
+	awaitUpgrade(m, "pending")
+	expectFailure(m, "finalize", undo(early)...)
+
+	awaitPrinted(m, "cannot go back", "cluster", "upgrade", "finalize")
+	late := put("third")
+	put("fourth")
+	who = findMatch(t, m.Run("stat", "photos/fourth"), `(?m)^stored by +(\S+)`)
+	expectFailure(m, "only since the upgrade", undo(early)...)
+	expect(t, m.Run(undo(late)...), "0 objects restored", " 1 deleted")
+	expect(t, m.Run("ls", "photos"), "first", "second", "third")
 }
 
 func (c *singleRoles) findLeader() *singleRole {

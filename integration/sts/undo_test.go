@@ -4,10 +4,13 @@ package sts
 
 import (
 	"crypto/hmac"
+	"crypto/md5"
 	"crypto/sha1"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"maps"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -118,6 +121,42 @@ func TestUndoKnowsEveryWayOfWriting(t *testing.T) {
 		w.noError(err)
 		w.expectNames("shared", strings.Fields(step.left)...)
 	}
+}
+
+// An upload counts for the key that completes it, and a copy for the key that asks for it.
+func TestUndoOfUploadsCopiesAndBatchDeletesThroughS3(t *testing.T) {
+	w := newWorld(t, 1)
+	since := w.newBucket("shared", protocol.DefaultOwner)
+	laptop := w.newKey(&pb.KeyCreateRequest{Name: "laptop", Grants: w.grants("all:shared")})
+	desk := w.newKey(&pb.KeyCreateRequest{Name: "desk", Grants: w.grants("all:shared")})
+	send := func(c credentials, method, target, body string, header http.Header) response {
+		r := w.request(method, target, body)
+		maps.Copy(r.Header, header)
+		c.sign(r, "s3", body, time.Now())
+		answer := w.send(r)
+		w.expect(method+" "+target, answer, "ok")
+		return answer
+	}
+	const content = "content"
+	upload := func(name string, begins, completes credentials) {
+		id := send(begins, "POST", "/shared/"+name+"?uploads", "", nil).element("UploadId")
+		target := "/shared/" + name + "?uploadId=" + url.QueryEscape(id)
+		send(begins, "PUT", target+"&partNumber=1", content, nil)
+		const parts = `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"%x"</ETag></Part></CompleteMultipartUpload>`
+		send(completes, "POST", target, fmt.Sprintf(parts, md5.Sum([]byte(content))), nil)
+	}
+	upload("desk-completes", laptop, desk)
+	upload("laptop-completes", desk, laptop)
+	send(desk, "PUT", "/shared/desk-copies", "", http.Header{"X-Amz-Copy-Source": {"/shared/laptop-completes"}})
+	send(laptop, "PUT", "/shared/laptop-copies", "", http.Header{"X-Amz-Copy-Source": {"/shared/desk-completes"}})
+	const batch = `<Delete><Object><Key>desk-completes</Key></Object><Object><Key>desk-copies</Key></Object></Delete>`
+	sum := md5.Sum([]byte(batch))
+	send(laptop, "POST", "/shared?delete", batch, http.Header{"Content-Md5": {base64.StdEncoding.EncodeToString(sum[:])}})
+	w.expectNames("shared", "laptop-completes", "laptop-copies")
+
+	_, err := w.undo(w.cluster.Client(), "shared", since, "laptop")
+	w.noError(err)
+	w.expectNames("shared", "desk-completes", "desk-copies")
 }
 
 func TestWhoMaySeeSendersAndUndo(t *testing.T) {

@@ -1,9 +1,12 @@
+//go:build unix
+
 package state_test
 
 import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -84,6 +87,14 @@ func BenchmarkPutWithSender(b *testing.B) {
 	}
 }
 
+func measureCPU(b *testing.B) time.Duration {
+	var usage syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
+		b.Fatal(err)
+	}
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+}
+
 // BenchmarkUndo takes back the changes of 1 % of the objects of a large bucket, and many versions of one name. Run it
 // with -benchtime 1x; -crowd sets the size.
 func BenchmarkUndo(b *testing.B) {
@@ -107,12 +118,13 @@ func BenchmarkUndo(b *testing.B) {
 				u := newUndoBenchmark(b, h, state.FeatureLevel)
 				job := u.send("operator", undoCommand("docs", "", damages[damage](u), "laptop")).Version
 				b.ResetTimer()
-				steps, longest := 0, time.Duration(0)
+				steps, longest, cpuBefore := 0, time.Duration(0), measureCPU(b)
 				for done := false; !done; steps++ {
 					before := b.Elapsed()
 					done = u.send("", copyStepCommand(state.VersionFromPB(job), protocol.MaxPrefixStep)).GetPrefixStep().Done
 					longest = max(longest, b.Elapsed()-before)
 				}
+				b.ReportMetric((measureCPU(b) - cpuBefore).Seconds(), "cpu-s")
 				j, _ := u.finish(job, 1)
 				b.ReportMetric(float64(j.Objects), "restored")
 				b.ReportMetric(float64(steps), "steps")
