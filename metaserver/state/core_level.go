@@ -105,6 +105,7 @@ import (
 //	   versions of a name that the restore of a deleted bucket has not finished cannot be deleted by id (version_restore.go)
 //	   two machines are a mirror (cluster_mirror.go), and a commit reuses no garbage that only one of them has (block_prepare.go)
 //	   objects name their senders (sender_record.go), and buckets those who have removed versions (version_gaps.go)
+//	   buckets remember the senders of deletes whose markers were removed (sender_record.go)
 //	   an undo takes back the changes of some senders (undo_apply.go), and a restore records what it went back to (prefix_copy.go)
 //	   a node that replaces another one gets its slots (layout_basis.go)
 //	   the audit rows of new and changed keys list their rights (identity_keys.go)

@@ -58,7 +58,6 @@ func (a *applier) releaseVersion(v *Stored, ended protocol.Version, why release)
 		a.askForDate(v.Bucket)
 	}
 	a.noteRelease(v, ended, why.cause)
-	a.noteLostDelete(v)
 	v.Lock = nil
 	if v.Replaced == nil {
 		a.noteEnder(v.Object)

@@ -224,19 +224,11 @@ func (a *applier) notePromotion(next *Stored, purged *record.Object) {
 	}
 }
 
-// noteLostDelete remembers the sender of a delete whose marker is about to be removed, unless the name has or gets an
-// object. Otherwise an undo would not notice that name once lifecycle rules have removed its last version.
+// noteLostDelete runs when v is removed and no object becomes current by that. If v is the marker of a delete, the bucket
+// remembers its sender. Once the deleted object has expired too, nothing else shows an undo that the name had it.
 func (a *applier) noteLostDelete(v *Stored) {
-	if !v.DeleteMarker || !v.FollowsObject || !a.recordsGaps(v.Bucket) {
+	if !v.DeleteMarker || !v.FollowsObject || a.level() < senderLevel || !a.recordsGaps(v.Bucket) {
 		return
-	}
-	if v.Replaced != nil && a.findObject(keyObject(v.Bucket, v.Name)) != nil {
-		return
-	}
-	if v.Replaced == nil {
-		if next := a.findInHistory(v.Bucket, v.Name, v.Object); next != nil && !next.DeleteMarker {
-			return
-		}
 	}
 	deleted := firstPeriodOf(v.Object, nil).begun
 	a.changeVersionsPast(v.Bucket, func(p *record.VersionsPast) { p.LostDeletes = insertChange(p.LostDeletes, deleted) })

@@ -144,11 +144,6 @@ func TestUndoReportsADeleteWhoseVersionsHaveExpired(t *testing.T) {
 		u.remove(key, name)
 		return state.VersionToPB(u.Version())
 	}
-	expire := func(name string, versions ...*pb.Version) {
-		for _, first := range versions {
-			u.send("", expireCommand(&record.Expire{Bucket: "docs", Items: []*record.ExpireItem{{Name: name, First: first}}}))
-		}
-	}
 	wantPurged := func(at *pb.Version, who string, want pb.UndoJob_Purged) {
 		t.Helper()
 		if j := u.undo(at, "", who); j.Copy.Undo.Purged != want {
@@ -162,8 +157,8 @@ func TestUndoReportsADeleteWhoseVersionsHaveExpired(t *testing.T) {
 	lateMarker, spareMarker := remove("laptop", "late"), remove("laptop", "late")
 	after := u.now()
 	u.nowMs += 3 * lifecycle.DayMs
-	expire("late", lateMarker, late, spareMarker)
-	expire("early", early, earlyMarker)
+	u.expire("late", lateMarker, late, spareMarker)
+	u.expire("early", early, earlyMarker)
 	if versions, err := state.ListVersions(u.table, &pb.VersionListRequest{Bucket: "docs"}); err != nil || len(versions.Versions) != 1 {
 		t.Fatal(versions, err)
 	}
@@ -172,19 +167,31 @@ func TestUndoReportsADeleteWhoseVersionsHaveExpired(t *testing.T) {
 	wantPurged(before, "desk", pb.UndoJob_NONE)
 }
 
+// What is left of the name looks like a new object, so the undo deletes it.
+func TestUndoReportsAnExpiredDeleteBelowANewObject(t *testing.T) {
+	u := newUndoTest(t, withVersions)
+	u.setRules(lifecycle.Rule{ID: "tidy", NoncurrentDays: 1})
+	old := u.send("desk", textCommit("docs", "a", "old")).Version
+	at := u.now()
+	u.remove("laptop", "a")
+	marker := state.VersionToPB(u.Version())
+	u.put("laptop", "a", "bad")
+	u.nowMs += 3 * lifecycle.DayMs
+	u.expire("a", old, marker)
+	if j := u.undo(at, "a DELETE", "laptop"); j.Copy.Undo.Purged != pb.UndoJob_FOR_GOOD {
+		t.Errorf("the job is %v", j)
+	}
+}
+
 func TestUndoMissesNothingIfAnotherHasRemovedTheMarker(t *testing.T) {
 	u := newUndoTest(t, withVersions)
-	u.put("desk", "uncovered", "old")
-	u.put("desk", "written", "old")
+	u.put("desk", "a", "old")
 	at := u.now()
-	u.send("desk", purgeCommand("docs", "uncovered", u.remove("laptop", "uncovered")))
-	marker := u.remove("laptop", "written")
-	u.put("desk", "written", "new")
-	u.send("desk", purgeCommand("docs", "written", marker))
+	u.send("desk", purgeCommand("docs", "a", u.remove("laptop", "a")))
 	if j, _ := u.finish(u.send("operator", undoCommand("docs", "", at, "laptop")).Version, 9); j.Copy.Undo.Purged != pb.UndoJob_NONE {
 		t.Errorf("the job is %v", j)
 	}
-	u.want("docs", "uncovered=old written=new")
+	u.want("docs", "a=old")
 }
 
 // The owner has deleted these names last, and nothing is left to show that.

@@ -75,6 +75,14 @@ func (u *undoTest) setRules(rules ...lifecycle.Rule) {
 	u.send("operator", updateBucketCommand("docs", &pb.BucketChange{Settings: []*pb.BucketSetting{{Kind: pb.SettingKind_SETTING_KIND_LIFECYCLE, Value: encoded}}}))
 }
 
+// expire offers versions of a name to the lifecycle rules, one after the other.
+func (u *undoTest) expire(name string, versions ...*pb.Version) {
+	u.tb.Helper()
+	for _, first := range versions {
+		u.send("", expireCommand(&record.Expire{Bucket: "docs", Items: []*record.ExpireItem{{Name: name, First: first}}}))
+	}
+}
+
 // forEachHistory runs test for a bucket with versioning, with a trash, and with both.
 func forEachHistory(t *testing.T, test func(*testing.T, *undoTest)) {
 	for _, h := range []bucketHistory{withVersions, withTrash, withBoth} {

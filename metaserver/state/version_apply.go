@@ -120,6 +120,7 @@ func (a *applier) makeWay(bucket, name string, next, current *record.Object, ver
 		if null := a.findVersion(bucket, name, protocol.NullVersionID); null != nil && null.Area == AreaHistory {
 			a.noteError(a.releaseVersion(null, a.version(), release{cause: cause}))
 			a.noteRemoved(null)
+			a.noteLostDelete(null)
 		}
 	}
 	switch newest := (&Stored{Bucket: bucket, Name: name, Object: current}); {
@@ -167,6 +168,9 @@ func (a *applier) removeVersion(v *Stored, why release) error {
 			a.notePromotion(next, v.Object)
 			a.promote(next)
 		}
+	}
+	if next == nil || next.DeleteMarker {
+		a.noteLostDelete(v)
 	}
 	a.publish(pb.FeedKind_FEED_KIND_DELETE_VERSION, v, &eventDetails{cause: why.cause, promoted: next})
 	return nil

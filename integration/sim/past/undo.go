@@ -30,6 +30,8 @@ var keys = []string{access.MakeID([10]byte{1}), access.MakeID([10]byte{2}), acce
 type undoWorld struct {
 	secondsWorld
 	hasTrash, hasVersioning, losesVersions, hasQuota bool
+	// onlyExpires is set if no sender removes a version. The warning about that would hide a loss by a lifecycle rule.
+	onlyExpires bool
 
 	events map[string][]event
 	tagged []instant
@@ -63,6 +65,7 @@ func RunUndo(seed uint64, open seeded.Open) seeded.Result {
 		events: map[string][]event{}, places: map[string][]protocol.Version{}, damaged: map[string]instant{}, blurred: map[string]bool{},
 		starters: map[protocol.Version]string{}, restoredTo: map[protocol.Version]protocol.Version{},
 	}
+	w.onlyExpires = w.losesVersions && seed/6%2 == 1
 	w.beginUndos()
 	for step := 0; step < undoSteps && w.Failure == ""; step++ {
 		switch n := w.rng.IntN(100); {
@@ -87,7 +90,10 @@ func (w *undoWorld) beginUndos() {
 	w.finishWork() // It counts the usage, which quotas need.
 	w.setTrash(w.bucket, w.hasTrash)
 	rules := []lifecycle.Rule{{ID: "old", Prefix: "a/", Days: 1}}
-	if w.losesVersions {
+	switch {
+	case w.onlyExpires:
+		rules = []lifecycle.Rule{{ID: "few", NewerVersions: 1, ExpiredMarkers: true}}
+	case w.losesVersions:
 		rules = append(rules, lifecycle.Rule{ID: "few", Prefix: "b", NewerVersions: 3})
 	}
 	change := &pb.BucketChange{Settings: []*pb.BucketSetting{{Kind: pb.SettingKind_SETTING_KIND_LIFECYCLE, Value: w.encodeRules(rules)}}}
@@ -138,6 +144,8 @@ func (w *undoWorld) changeBucket() {
 		w.rename(name)
 	case n < 70:
 		w.undelete(w.bucket)
+	case n < 82 && w.onlyExpires:
+		w.expire()
 	case n < 80 && (w.losesVersions || w.hasQuota):
 		w.purge(w.bucket)
 	case n < 82 && w.losesVersions:
