@@ -49,3 +49,13 @@ func CheckVersionID(id string) error {
 	}
 	return nil
 }
+
+const (
+	// HidingIDPrefix begins the id of a delete marker that keeps an outdated version of a copy from being current.
+	HidingIDPrefix = "hidden-"
+	// ProvisionalIDPrefix begins the id of such a marker if the next imported version of its name replaces it.
+	ProvisionalIDPrefix = HidingIDPrefix + "until-next-"
+)
+
+// IsProvisionalID reports whether id is that of a provisional delete marker.
+func IsProvisionalID(id string) bool { return strings.HasPrefix(id, ProvisionalIDPrefix) }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -52,6 +53,43 @@ func testImportRepeated(t *testing.T, w *importWorld) {
 	w.from.must(204, "DELETE", at+"/expired", "")
 	w.put("meanwhile", "content")
 	w.run(s3.Import{}, s3.ImportProgress{Copied: 1, Present: 5})
+}
+
+// testImportKilled reads the object between any two of its versions, which is what a killed import leaves.
+func testImportKilled(t *testing.T, w *importWorld) {
+	at := "/" + w.bucket + "/a"
+	w.enableVersioning()
+	w.put("a", "first")
+	w.put("a", "second")
+	w.from.must(204, "DELETE", at, "")
+	w.put("a", "third")
+	last := w.put("a", "current")
+	var refusesLast atomic.Bool
+	w.setFault(func(_ http.ResponseWriter, r *http.Request, ans *httptest.ResponseRecorder) bool {
+		if !readsContent(r) {
+			return false
+		}
+		if here := w.to.do("GET", at, ""); here.status != http.StatusNotFound {
+			t.Errorf("between two versions, the object reads %d %q", here.status, here.body)
+		}
+		if refusesLast.Load() && r.URL.Query().Get("versionId") == last {
+			ans.Code = http.StatusForbidden
+		}
+		return false
+	})
+	refusesLast.Store(true)
+	w.run(s3.Import{}, s3.ImportProgress{Copied: 4}, "403")
+	refusesLast.Store(false)
+	w.run(s3.Import{}, s3.ImportProgress{Copied: 1, Present: 4})
+	w.fault.Store(nil)
+	w.wantSame()
+
+	// The source has a provisional delete marker of its own, below a client's version.
+	imported := client.Import{VersionID: "old", Modified: time.Now(), Noncurrent: true}
+	w.from.check(w.from.c.Put(t.Context(), w.bucket, "b", http.NoBody, client.Importing(imported)))
+	w.put("b", "current")
+	w.run(s3.Import{}, s3.ImportProgress{Copied: 2, Unchecked: 1, Present: 5})
+	w.run(s3.Import{}, s3.ImportProgress{Present: 7})
 }
 
 // putDated gives the source an object with this date, whose ETag is no MD5.

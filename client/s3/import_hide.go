@@ -10,10 +10,12 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/backup/carry"
 	"github.com/ashlar/ashlar/internal/s3/remote"
+	"github.com/ashlar/ashlar/protocol"
 )
 
-// Versions arrive oldest first, so one that fails would leave an outdated one current. A delete marker of the import's own
-// hides such a name, until a later run has made the source's current version the newest one here.
+// Versions arrive oldest first, so a killed run or a failed version would leave an outdated one current. The cluster hides
+// each noncurrent version as it arrives. If the outdated one is from an earlier run, a delete marker of the import's own
+// hides it, until a later run has made the source's current version the newest one here.
 
 // maxLastSettling is how long an import that is stopped, or has failed, may take to hide the names that it has begun.
 const maxLastSettling = 5 * time.Second
@@ -31,6 +33,24 @@ func splitHiding(theirs []remote.Version, ours []ownVersion) (hiding, others []o
 		}
 	}
 	return hiding, others
+}
+
+// dropCoveredProvisional leaves out the provisional delete markers of another Ashlar cluster that have a version above them.
+// Here, that version would replace them, and every later run would miss them.
+func dropCoveredProvisional(theirs []remote.Version) (kept []remote.Version) {
+	for i, v := range theirs {
+		isCovered := v.Marker && protocol.IsProvisionalID(v.ID) && i < len(theirs)-1
+		if !isCovered {
+			kept = append(kept, v)
+		}
+	}
+	return kept
+}
+
+// arrivesHidden reports whether the cluster must keep v from becoming current. A move needs no such help, because clients read
+// MinIO's files until all versions of the name are here.
+func (b *bucketImport) arrivesHidden(v remote.Version, p *namePlan) bool {
+	return v.ID != p.theirs[len(p.theirs)-1].ID && b.Move == nil && !b.ignoresCurrent
 }
 
 // settleCurrent hides or uncovers a name after its import. It reports failures as import problems, as check does.

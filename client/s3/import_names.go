@@ -69,6 +69,7 @@ type namePlan struct {
 
 // planName needs a version on at least one side.
 func planName(theirs []remote.Version, ours []ownVersion) *namePlan {
+	theirs = dropCoveredProvisional(theirs)
 	p := &namePlan{theirs: theirs}
 	if len(theirs) > 0 {
 		p.name = theirs[0].Name
@@ -440,7 +441,7 @@ func (b *bucketImport) bringMissing(ctx context.Context, p *namePlan) error {
 		case p.replaces && b.otherSource != "" && !b.Overwrite:
 			b.lose(v, "it would replace an object that may be from the bucket's other source (%s); move that away, or import with --overwrite", b.otherSource)
 		default:
-			err = b.bringVersion(ctx, v)
+			err = b.bringVersion(ctx, v, b.arrivesHidden(v, p))
 			p.hasFailed = p.hasFailed || err != nil
 			if err == nil {
 				b.census.noteCopied(v, p)

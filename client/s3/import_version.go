@@ -26,8 +26,8 @@ func (b *bucketImport) importOf(v remote.Version) client.Import {
 	return client.Import{VersionID: v.ID, Modified: time.UnixMilli(importedDate(v)), Overwrite: b.Overwrite, KeepsAge: b.keepsAges || b.Move != nil}
 }
 
-// bringVersion copies an object version or a delete marker.
-func (b *bucketImport) bringVersion(ctx context.Context, v remote.Version) error {
+// bringVersion copies an object version or a delete marker. isHidden keeps the version from becoming current.
+func (b *bucketImport) bringVersion(ctx context.Context, v remote.Version, isHidden bool) error {
 	err := cmp.Or(protocol.CheckName(v.Name), protocol.CheckVersionID(v.ID))
 	checked := true
 	switch {
@@ -37,7 +37,7 @@ func (b *bucketImport) bringVersion(ctx context.Context, v remote.Version) error
 	case v.Marker:
 		err = b.putMarker(ctx, v)
 	default:
-		checked, err = b.copyVersion(ctx, v)
+		checked, err = b.copyVersion(ctx, v, isHidden)
 	}
 	switch {
 	case errors.Is(err, client.ErrVersionExists): // Another run was faster.
@@ -59,7 +59,7 @@ func (b *bucketImport) bringVersion(ctx context.Context, v remote.Version) error
 // copyVersion copies one object version. Content that does not match its ETag or checksum is stored only if a second
 // read returns the same bytes, which rules out a transfer error. Stores that encrypt have ETags that only look like an
 // MD5.
-func (b *bucketImport) copyVersion(ctx context.Context, v remote.Version) (checked bool, err error) {
+func (b *bucketImport) copyVersion(ctx context.Context, v remote.Version, isHidden bool) (checked bool, err error) {
 	told, err := b.readTagsAndLock(ctx, v)
 	if err != nil {
 		return false, err
@@ -68,8 +68,10 @@ func (b *bucketImport) copyVersion(ctx context.Context, v remote.Version) (check
 	if err != nil {
 		return false, err
 	}
+	m := b.importOf(v)
+	m.Noncurrent = isHidden
 	opts := append(carry.Options(told, carry.Import.Version.With(carry.Carried, carry.Conditional)...),
-		client.Importing(b.importOf(v)), client.WithSlowSource())
+		client.Importing(m), client.WithSlowSource())
 	var last []byte
 	for range maxImportReads {
 		proof, err := b.putVersion(ctx, v, told, parts, last, opts)

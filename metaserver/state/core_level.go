@@ -109,6 +109,7 @@ import (
 //	   an undo takes back the changes of some senders (undo_apply.go), and a restore records what it went back to (prefix_copy.go)
 //	   a node that replaces another one gets its slots (layout_basis.go)
 //	   the audit rows of new and changed keys list their rights (identity_keys.go)
+//	   an imported noncurrent version is hidden until the next one arrives (import_provisional.go)
 const FeatureLevel = 10
 
 // Level returns the current feature level; 0 before Bootstrap.

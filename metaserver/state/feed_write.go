@@ -116,6 +116,8 @@ type eventDetails struct {
 	cause   pb.TrashCause
 	changed pb.FeedChange
 	copied  bool
+	// isHidden means that the same command puts a provisional delete marker on top.
+	isHidden bool
 	// promoted is the version that has become the newest of its object name.
 	promoted *Stored
 }
@@ -138,6 +140,7 @@ func (a *applier) publish(kind pb.FeedKind, v *Stored, details *eventDetails) {
 	}
 	if details != nil {
 		e.Cause, e.Changed, e.Copied = details.cause, uint32(details.changed), details.copied && a.level() >= 4
+		e.Noncurrent = e.Noncurrent || details.isHidden
 		if next := details.promoted; next != nil && !next.DeleteMarker {
 			e.Promoted = a.describeInEvent(next)
 		}

@@ -50,6 +50,9 @@ func (f *request) addImport(m *pb.Import) *request {
 	if m.KeepsAge || m.SourceUnixMs != 0 {
 		f.addNumber(1190).addFlag(m.KeepsAge).addNumber(uint64(m.SourceUnixMs))
 	}
+	if m.Noncurrent {
+		f.addNumber(1192)
+	}
 	c := m.Cursor
 	return f.addNumber(230).addText(m.VersionId).addNumber(uint64(m.ModifiedUnixMs)).addFlag(m.After != nil).addVersion(m.After).addFlag(m.Overwrite).
 		addText(c.GetName()).addVersion(c.GetFrom()).addText(string(c.GetValue())).addFlag(c.GetRemove())

@@ -153,6 +153,9 @@ func rowsOfCommit(q *pb.CommitRequest) int {
 	if q.Import != nil {
 		rows += rowsOfImport
 	}
+	if q.Import.GetNoncurrent() {
+		rows += rowsOfProvisional
+	}
 	return rows
 }
 
@@ -208,8 +211,13 @@ func (a *applier) commitObject(q *pb.CommitRequest) *record.Result {
 	}
 	a.placePartTable(table)
 	a.keepAdoption(q.Bucket, created)
-	id := a.placeObject(q.Bucket, q.Name, object, old, &eventDetails{copied: q.Copied})
+	a.dropProvisional(q.Bucket, q.Name, object)
+	isHidden := a.needsProvisional(q.Bucket, q.Import)
+	id := a.placeObject(q.Bucket, q.Name, object, old, &eventDetails{copied: q.Copied, isHidden: isHidden})
 	a.finishImport(q.Bucket, q.Import, overruled)
+	if isHidden {
+		a.placeProvisional(q.Bucket, q.Name, object)
+	}
 	answer := &pb.CommitAnswer{Version: object.Version, VersionId: id}
 	if replaced {
 		answer.Replaced, answer.ReplacedVersion = true, old.Version

@@ -95,7 +95,10 @@ type Import struct {
 	// With the step CURSOR: a time that the source has reached, by the clock that has dated its versions.
 	SourceUnixMs int64 `protobuf:"varint,1190,opt,name=source_unix_ms,json=sourceUnixMs,proto3" json:"source_unix_ms,omitempty"`
 	// For a new version or marker: lifecycle rules count the age that it had at the bucket's last source_unix_ms.
-	KeepsAge      bool `protobuf:"varint,1191,opt,name=keeps_age,json=keepsAge,proto3" json:"keeps_age,omitempty"`
+	KeepsAge bool `protobuf:"varint,1191,opt,name=keeps_age,json=keepsAge,proto3" json:"keeps_age,omitempty"`
+	// For a new version: the source has a newer one. From feature level 10 on, the commit also hides it behind a
+	// provisional delete marker, which the next imported version or marker of the name replaces.
+	Noncurrent    bool `protobuf:"varint,1192,opt,name=noncurrent,proto3" json:"noncurrent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -175,6 +178,13 @@ func (x *Import) GetSourceUnixMs() int64 {
 func (x *Import) GetKeepsAge() bool {
 	if x != nil {
 		return x.KeepsAge
+	}
+	return false
+}
+
+func (x *Import) GetNoncurrent() bool {
+	if x != nil {
+		return x.Noncurrent
 	}
 	return false
 }
@@ -593,7 +603,7 @@ var File_wire_import_proto protoreflect.FileDescriptor
 const file_wire_import_proto_rawDesc = "" +
 	"\n" +
 	"\x11wire_import.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x15wire_attributes.proto\x1a\x0fwire_lock.proto\"\x8d\x02\n" +
+	"wire.proto\x1a\x15wire_attributes.proto\x1a\x0fwire_lock.proto\"\xae\x02\n" +
 	"\x06Import\x12\x1d\n" +
 	"\n" +
 	"version_id\x18\x01 \x01(\tR\tversionId\x12(\n" +
@@ -602,7 +612,10 @@ const file_wire_import_proto_rawDesc = "" +
 	"\toverwrite\x18\x04 \x01(\bR\toverwrite\x12-\n" +
 	"\x06cursor\x18\x05 \x01(\v2\x15.ashlar.v1.CursorMoveR\x06cursor\x12%\n" +
 	"\x0esource_unix_ms\x18\xa6\t \x01(\x03R\fsourceUnixMs\x12\x1c\n" +
-	"\tkeeps_age\x18\xa7\t \x01(\bR\bkeepsAge\"v\n" +
+	"\tkeeps_age\x18\xa7\t \x01(\bR\bkeepsAge\x12\x1f\n" +
+	"\n" +
+	"noncurrent\x18\xa8\t \x01(\bR\n" +
+	"noncurrent\"v\n" +
 	"\n" +
 	"CursorMove\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12&\n" +

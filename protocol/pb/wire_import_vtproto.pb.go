@@ -48,6 +48,18 @@ func (m *Import) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Noncurrent {
+		i--
+		if m.Noncurrent {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x4a
+		i--
+		dAtA[i] = 0xc0
+	}
 	if m.KeepsAge {
 		i--
 		if m.KeepsAge {
@@ -531,6 +543,9 @@ func (m *Import) SizeVT() (n int) {
 	if m.KeepsAge {
 		n += 3
 	}
+	if m.Noncurrent {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -896,6 +911,26 @@ func (m *Import) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.KeepsAge = bool(v != 0)
+		case 1192:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Noncurrent", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Noncurrent = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

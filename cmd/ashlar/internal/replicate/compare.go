@@ -201,7 +201,7 @@ func (b *bucket) compareName(name string, theirs, ours []version) (steps []step)
 			}
 		case !common && !fed.Less(v.first):
 			missing = append(missing, v)
-		case common:
+		case common && !protocol.IsProvisionalID(v.id): // The version above such a marker has replaced it here.
 			b.noteOlderMissing(name, v)
 		}
 	}
@@ -213,8 +213,8 @@ func (b *bucket) compareName(name string, theirs, ours []version) (steps []step)
 			deletes = true
 		}
 	}
-	for _, v := range slices.Backward(missing) {
-		steps = append(steps, step{kind: stepBring, name: name, version: v})
+	for i, v := range slices.Backward(missing) {
+		steps = append(steps, step{kind: stepBring, name: name, version: v, isNoncurrent: i > 0 && !b.ignoresCurrent})
 	}
 	// A lock may refuse a delete, and so leave another version current than the listings suggest.
 	if b.versioned && len(missing) == 0 && (deletes || b.hasOtherCurrent(theirs, ours)) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -39,6 +40,38 @@ func testUndoneUploads(s *sites) {
 		s.requireKept(bad)
 		s.requireKept(withdrawn)
 	}
+}
+
+func testKilledComparison(s *sites) {
+	for _, name := range []string{"finished", "withdrawn"} {
+		s.put(s.source, name, "outdated")
+	}
+	s.put(s.source, "finished", "current")
+	withdrawn := s.put(s.source, "withdrawn", "current")
+	b := s.planned()
+	batch, err := b.planComparison(s.Context())
+	s.must(err)
+	older := slices.DeleteFunc(batch.steps, func(st step) bool { return st.endsName })
+	s.must(b.runSteps(s.Context(), older))
+	s.check(s.target.Stat(s.Context(), s.bucket, withdrawn.Name, client.WithVersionID(older[1].id)))
+	s.expect(s.target, "finished", "")
+	s.expect(s.target, "withdrawn", "")
+	s.deleteByID(s.source, withdrawn.Name, withdrawn.VersionID)
+	s.replicate(Config{})
+	s.requireEqual()
+}
+
+func testImportAtSource(s *sites) {
+	s.replicate(Config{})
+	s.put(s.source, "a", "outdated", client.Importing(client.Import{VersionID: "1", Modified: time.UnixMilli(1000), Noncurrent: true}))
+	for _, compares := range []bool{false, true} {
+		s.replicate(Config{Compare: compares})
+		s.expect(s.target, "a", "")
+		s.requireEqual()
+	}
+	s.put(s.source, "a", "current", client.Importing(client.Import{VersionID: "2", Modified: time.UnixMilli(2000)}))
+	s.replicate(Config{})
+	s.requireEqual()
 }
 
 func testUndoneWithoutTrash(s *sites) {

@@ -83,6 +83,7 @@ func (b *bucket) planEvent(e client.Event) (steps []step) {
 	switch {
 	case e.Kind == client.EventPut, e.Kind == client.EventDelete && e.DeleteMarker:
 		add(stepBring, &e)
+		steps[0].isNoncurrent = e.Noncurrent
 	case e.Kind == client.EventDelete:
 		add(stepDelete, &client.Event{}) // only ever the null version, whatever the source says
 	case e.Kind == client.EventDeleteVersion:

@@ -55,6 +55,8 @@ type step struct {
 	// the replication cursor past the event or name.
 	endsEvent client.Version
 	endsName  bool
+	// isNoncurrent means that the version of a stepBring must not become current, because a newer one follows.
+	isNoncurrent bool
 	// isRetry means that the lane has already recorded why the step may fail.
 	isRetry bool
 }
