@@ -214,7 +214,7 @@ func (t *turn) removeAbove(ctx context.Context, versions []version) error {
 			return err
 		}
 		if !v.isHiding() {
-			t.count(func(r *Result) { r.Deletes++ })
+			t.countDelete(v)
 		}
 	}
 	return nil

@@ -58,6 +58,8 @@ func TestReplicate(t *testing.T) {
 	s.with("lost current version", versioned, testLostCurrent)
 	s.with("last copy without a trash", plain, func(s *sites) { testLastReadableCopy(s, 0, "outdated", "no trash") })
 	s.with("last copy in the trash", plain, func(s *sites) { testLastReadableCopy(s, DefaultTrash, "", "`ashlar undelete "+s.bucket+"/a`") })
+	s.with("deletes count once", plain, func(s *sites) { testDeletesCountOnce(s, false) })
+	s.with("purges count once", versioned, func(s *sites) { testDeletesCountOnce(s, true) })
 	s.with("killed comparison", versioned, testKilledComparison)
 	s.with("import at the source", versioned, testImportAtSource)
 	s.with("undone uploads", versioned, testUndoneUploads)
