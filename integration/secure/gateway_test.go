@@ -119,6 +119,14 @@ func (j *joined) gatewayKeys() []string {
 	return regexp.MustCompile(`(?m)^\w+(?: +gateway )`).FindAllString(j.must("ashlar key list"), -1)
 }
 
+// TestThePrintedLinesOfAGatewayWork runs those before the first request, and then sends one as the AWS CLI would.
+func TestThePrintedLinesOfAGatewayWork(t *testing.T) {
+	j := startJoined(t, "")
+	j.awaitSuccess("grep 'stops the gateway' web.log")
+	j.must(`eval "$(sed '/^  aws /,$d' web.log | grep '^  ')"
+		curl -sS --noproxy '*' --cacert "$AWS_CA_BUNDLE" "$AWS_ENDPOINT_URL"`)
+}
+
 // TestGatewayJoins: one token is enough for good, also after a year off. Other hosts and a revoked key need a new one.
 func TestGatewayJoins(t *testing.T) {
 	j := startJoined(t, "")
