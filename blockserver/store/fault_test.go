@@ -307,7 +307,8 @@ func TestFailedSyncIsFinal(t *testing.T) {
 		}
 		return nil
 	})
-	if c, err := put(1, 4); err != nil || c.Disk != 1 || c.Ack != 1 || c.Version != version(4) {
+	acks := s.Disk(1).Acks
+	if c, err := put(1, 4); err != nil || c.Disk != 1 || c.Ack != acks+1 || c.Version != version(4) {
 		t.Fatalf("the other disk: %+v, %v", c, err)
 	}
 	if tmp, err := bad.ReadDir("tmp"); err != nil || len(tmp) > 0 {
