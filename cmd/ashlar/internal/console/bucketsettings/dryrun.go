@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"iter"
 	"strconv"
 	"time"
 
@@ -86,11 +87,19 @@ func (v *review) try(r *web.Request, rules *lifecycle.Config) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), r.Stretch(dryRunTime))
 	defer cancel()
+	hasTimedOut := func() bool { return ctx.Err() != nil && r.Context().Err() == nil }
+	v.Run, err = countExpiries(r.Client.PreviewLifecycle(ctx, v.Bucket.Name, rules, v.Days), hasTimedOut)
+	return err
+}
+
+// countExpiries returns a partial result if hasTimedOut explains the error that ends expiries.
+func countExpiries(expiries iter.Seq2[client.Expiry, error], hasTimedOut func() bool) (*dryRun, error) {
 	run := &dryRun{}
-	for e, err := range r.Client.PreviewLifecycle(ctx, v.Bucket.Name, rules, v.Days) {
+	for e, err := range expiries {
 		if err != nil {
-			if run.IsPartial = ctx.Err() != nil && r.Context().Err() == nil; !run.IsPartial {
-				return err
+			run.IsPartial = hasTimedOut()
+			if !run.IsPartial {
+				return nil, err
 			}
 			break
 		}
@@ -99,8 +108,7 @@ func (v *review) try(r *web.Request, rules *lifecycle.Config) (err error) {
 			run.Items = append(run.Items, expiry{e, report.ExpiryAction(e)})
 		}
 	}
-	v.Run = run
-	return nil
+	return run, nil
 }
 
 func showDryRun(r *web.Request) error {
