@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"slices"
 	"sync"
 	"time"
 
@@ -15,6 +14,12 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
+
+// A read runs through this file from top to bottom. It looks up the block list (get_pages.go), pins the blocks
+// (get_hold.go), and fetches them ahead of the caller (get_ahead.go). None of those files calls back into this one.
+
+// maxOpenRounds bounds how many times Get starts over because the object was replaced before it could be pinned.
+const maxOpenRounds = 4
 
 // Reader reads one object or a range of it. It is not safe for concurrent use, except
 // that ReadAt and Close may be called at any time. If the object is replaced or deleted
@@ -94,7 +99,7 @@ func (c *Client) Get(ctx context.Context, bucket, name string, opts ...Option) (
 		return nil, err
 	}
 	defer c.calls.Done()
-	if err = r.openAndHold(); err != nil {
+	if err = r.open(); err != nil {
 		r.cancel(err)
 		return nil, c.reportFailure(r.trace, err)
 	}
@@ -108,23 +113,25 @@ func (c *Client) Get(ctx context.Context, bucket, name string, opts ...Option) (
 	return r, nil
 }
 
-// Object returns the metadata of the object that is being read.
-func (r *Reader) Object() Object { return r.object }
+// open looks up the object, and keeps that version readable to its end.
+func (r *Reader) open() error {
+	asked, askedID := r.options.ifVersion, r.options.versionID
+	for round := 1; ; round++ {
+		first, err := r.lookupFirstPage()
+		if err != nil {
+			return err
+		}
+		replaced := r.holdObject(first)
+		if !replaced || round == maxOpenRounds {
+			return nil
+		}
+		r.options.ifVersion, r.options.versionID = asked, askedID
+		r.hold, r.page, r.next, r.more = nil, nil, 0, false
+	}
+}
 
-// Offset returns the offset of the next byte in the object.
-func (r *Reader) Offset() int64 { return r.at }
-
-// Remaining returns how many bytes of the range are left.
-func (r *Reader) Remaining() int64 { return max(0, r.limit-r.at) }
-
-// Size returns the length of the range in bytes. Without WithRange, it is the object's size.
-func (r *Reader) Size() int64 { return r.limit - r.options.offset }
-
-// Stats returns what this Reader has transferred so far.
-func (r *Reader) Stats() Stats { return r.counters.snapshot() }
-
-// openObject looks up the object's metadata and the first batch of its block list.
-func (r *Reader) openObject() (*pb.LookupAnswer, error) {
+// lookupFirstPage looks up the object's metadata and the first batch of its block list.
+func (r *Reader) lookupFirstPage() (*pb.LookupAnswer, error) {
 	ans, err := r.client.lookupObject(r.ctx, r.lookupRequest(r.options.offset, r.options.length))
 	if err != nil {
 		return nil, err
@@ -141,94 +148,14 @@ func (r *Reader) openObject() (*pb.LookupAnswer, error) {
 	}
 	// Later batches of the block list must come from this same version of the object.
 	r.options.ifVersion, r.options.versionID = pbversion.To(r.object.Version), pinVersionID(r.options.versionID, ans.GetObject())
-	return ans, r.acceptPage(ans)
-}
-
-// lookupRequest makes a request for the blocks of length bytes from offset on. A length
-// of 0 means to the end.
-func (r *Reader) lookupRequest(offset, length int64) *pb.LookupRequest {
-	q := &pb.LookupRequest{
-		Bucket: r.bucket, Name: r.name, Level: r.options.level.toWire(), IfVersion: r.options.ifVersion,
-		Offset: uint64(offset), Length: uint64(length), VersionId: r.options.versionID, At: r.options.at,
+	err = r.acceptPage(ans)
+	if err == nil && r.options.accept != nil {
+		err = r.options.accept(r.object)
 	}
-	if r.hold != nil {
-		q.Hold = r.hold.id
+	if err == nil && r.object.IsEncrypted() && !r.options.ciphertext {
+		err = protocol.RefuseEncrypted(r.bucket, r.name)
 	}
-	return q
-}
-
-// acceptPage checks the blocks of a lookup response and queues them for reading.
-func (r *Reader) acceptPage(ans *pb.LookupAnswer) error {
-	if r.at == r.limit {
-		return nil
-	}
-	if r.object.Inline {
-		return r.acceptInline(ans)
-	}
-	page, err := r.parsePage(ans, max(r.at, r.next))
-	if err == nil {
-		r.setPage(page)
-	}
-	return err
-}
-
-func (r *Reader) setPage(page []extent) {
-	r.page, r.next = page, page[len(page)-1].end()
-	r.more = r.next < r.limit
-}
-
-// parsePage checks a lookup response, and returns its blocks from the one with the byte from to the end of the range.
-func (r *Reader) parsePage(ans *pb.LookupAnswer, from int64) ([]extent, error) {
-	page, err := parseExtents(ans)
-	if err != nil {
-		return nil, err
-	}
-	page = extentsFrom(page, from)
-	for n := len(page); n > 0 && page[n-1].offset >= r.limit; n-- {
-		page = page[:n-1]
-	}
-	if len(page) == 0 {
-		return nil, protocol.Errorf(protocol.Internal, "a metaserver's response lacks the block at byte %d of %s", from, protocol.Quote(r.object.Name))
-	}
-	if end := page[len(page)-1].end(); end < r.limit && !ans.GetMore() {
-		return nil, protocol.Errorf(protocol.Internal, "the blocks of %s end at byte %d of %d", protocol.Quote(r.object.Name), end, r.object.Size)
-	}
-	for _, i := range [...]int{0, len(page) - 1} {
-		page[i] = page[i].narrow(r.options.offset, r.limit)
-	}
-	// Read and ReadAt share this slice. Clip it, or dropFetched would insert into the shared backing array.
-	return slices.Clip(page), nil
-}
-
-func (r *Reader) acceptInline(ans *pb.LookupAnswer) error {
-	content := ans.GetInline()
-	if int64(len(content)) != r.object.Size {
-		return protocol.Errorf(protocol.Internal, "the inline content of %s has %d bytes of %d", protocol.Quote(r.object.Name), len(content), r.object.Size)
-	}
-	if !r.object.Digest.IsZero() {
-		if err := verifyInline(r.object.Digest, content); err != nil {
-			return err
-		}
-	}
-	r.counters.addInline(len(content))
-	r.inline, r.current = content, content[r.at:r.limit]
-	return nil
-}
-
-// hashers is a pool of *protocol.Hasher for verifyInline.
-var hashers = sync.Pool{New: func() any { return protocol.NewHasher() }}
-
-// verifyInline is digest.Verify with a pooled Hasher. A new one clears and copies 11 KB, which for a small object takes
-// nearly as long as the hashing.
-func verifyInline(digest Hash, content []byte) error {
-	h := hashers.Get().(*protocol.Hasher)
-	defer hashers.Put(h)
-	h.Reset()
-	_, _ = h.Write(content)
-	if h.Sum() == digest {
-		return nil
-	}
-	return digest.Verify(content)
+	return ans, err
 }
 
 // Read returns verified bytes, and io.EOF only after the last byte of the range.
@@ -249,6 +176,54 @@ func (r *Reader) Read(p []byte) (int, error) {
 	r.leaveBlock()
 	r.advance(n)
 	return n, nil
+}
+
+// loadCurrent waits for the next block if current is empty.
+func (r *Reader) loadCurrent() error {
+	if len(r.current) > 0 {
+		return nil
+	}
+	if r.err != nil {
+		return r.err
+	}
+	r.releaseBlock()
+	if r.at >= r.limit {
+		return io.EOF
+	}
+	again, asked := r.memory.dropped, time.Now()
+	f, err := r.awaitNextBlock()
+	if err == nil {
+		r.fetches = r.fetches[1:]
+		r.releaseBudget(f)
+		err = f.err
+	}
+	if err != nil {
+		r.releaseBlock()
+		r.err = r.client.reportFailure(r.trace, err)
+		return r.err
+	}
+	if !again {
+		share := r.client.getBudget.noteTaken(&r.share, int64(f.extent.ref.Size))
+		r.window.adapt(time.Since(asked), time.Since(f.begun), share)
+	}
+	r.countFetch(f)
+	r.currentBlock, r.currentFrom = f.block, f.extent.offset+int64(f.block.From)
+	r.cutCurrent()
+	if !r.ramping || r.run > 0 {
+		r.fillReadAhead()
+	}
+	// The rest of a block proves nothing: it may be a few bytes, or fit into the buffers of a socket that nobody reads.
+	if r.at == f.extent.offset {
+		r.run++
+	}
+	return nil
+}
+
+func (r *Reader) advance(n int) {
+	r.at += int64(n)
+	if r.options.progress != nil && n > 0 {
+		r.options.progress(r.at - r.options.offset)
+	}
 }
 
 // WriteTo writes the rest of the range to w, block by block. It copies nothing, unless a ReadMemory is short of memory.
@@ -307,70 +282,6 @@ func (r *Reader) takeBlock() (chunk []byte, whole *blocks.Block, lent int64, err
 	return chunk, whole, lent, nil
 }
 
-func (r *Reader) advance(n int) {
-	r.at += int64(n)
-	if r.options.progress != nil && n > 0 {
-		r.options.progress(r.at - r.options.offset)
-	}
-}
-
-// loadCurrent waits for the next block if current is empty.
-func (r *Reader) loadCurrent() error {
-	if len(r.current) > 0 {
-		return nil
-	}
-	if r.err != nil {
-		return r.err
-	}
-	r.releaseBlock()
-	if r.at >= r.limit {
-		return io.EOF
-	}
-	again, asked := r.memory.dropped, time.Now()
-	f, err := r.awaitNextBlock()
-	if err != nil {
-		r.releaseBlock()
-		r.err = r.client.reportFailure(r.trace, err)
-		return r.err
-	}
-	r.fetches = r.fetches[1:]
-	r.releaseBudget(f)
-	if f.err != nil {
-		r.releaseBlock()
-		r.err = r.client.reportFailure(r.trace, f.err)
-		return r.err
-	}
-	if !again {
-		share := r.client.getBudget.noteTaken(&r.share, int64(f.extent.ref.Size))
-		r.window.adapt(time.Since(asked), time.Since(f.begun), share)
-	}
-	r.countFetch(f)
-	r.currentBlock, r.currentFrom = f.block, f.extent.offset+int64(f.block.From)
-	r.cutCurrent()
-	if !r.ramping || r.run > 0 {
-		r.fillReadAhead()
-	}
-	// The rest of a block proves nothing: it may be a few bytes, or fit into the buffers of a socket that nobody reads.
-	if r.at == f.extent.offset {
-		r.run++
-	}
-	return nil
-}
-
-// cutCurrent sets current to the part of the current block that the caller reads next.
-func (r *Reader) cutCurrent() {
-	plain := r.currentBlock.Plain
-	r.current = plain[r.at-r.currentFrom : min(r.limit-r.currentFrom, int64(len(plain)))]
-}
-
-func (r *Reader) countFetch(f *fetch) {
-	if f.cached {
-		r.counters.addCached(f.extent.ref.Size)
-	} else {
-		r.counters.addFetched(len(f.block.Plain))
-	}
-}
-
 var errReaderClosed = &protocol.Error{Kind: protocol.Canceled, Detail: "the reader is closed", Err: fs.ErrClosed}
 
 // Close stops the reading and frees its memory. It never fails; later reads do.
@@ -397,3 +308,18 @@ func (r *Reader) Close() error {
 	}
 	return nil
 }
+
+// Object returns the metadata of the object that is being read.
+func (r *Reader) Object() Object { return r.object }
+
+// Offset returns the offset of the next byte in the object.
+func (r *Reader) Offset() int64 { return r.at }
+
+// Remaining returns how many bytes of the range are left.
+func (r *Reader) Remaining() int64 { return max(0, r.limit-r.at) }
+
+// Size returns the length of the range in bytes. Without WithRange, it is the object's size.
+func (r *Reader) Size() int64 { return r.limit - r.options.offset }
+
+// Stats returns what this Reader has transferred so far.
+func (r *Reader) Stats() Stats { return r.counters.snapshot() }

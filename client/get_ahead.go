@@ -6,11 +6,14 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/internal/blocks"
-	"github.com/ashlar/ashlar/internal/cluster/readproof"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
+
+// maxReadRounds bounds how many times a read tries all copies of a block. Their locations are looked up again between
+// rounds.
+const maxReadRounds = 4
 
 // fetch is the running request for one block.
 type fetch struct {
@@ -24,13 +27,29 @@ type fetch struct {
 	err    error
 }
 
-// pageLookup is the request in flight for the next batch of the object's block list.
-type pageLookup struct {
-	// early is set if the lookup is a prefetch, started before the caller needs its blocks.
-	early    bool
-	done     chan struct{}
-	response *pb.LookupAnswer
-	err      error
+// awaitNextBlock waits for the next block. After ctx has ended it returns no block, even
+// one that has arrived.
+func (r *Reader) awaitNextBlock() (*fetch, error) {
+	for r.ctx.Err() == nil {
+		r.fillReadAhead()
+		if !r.reserveNextBlock() {
+			break
+		}
+		var done chan struct{}
+		if len(r.fetches) > 0 {
+			done = r.fetches[0].done
+		} else {
+			done = r.lookup.done
+		}
+		select {
+		case <-done:
+			if len(r.fetches) > 0 {
+				return r.fetches[0], nil
+			}
+		case <-r.ctx.Done():
+		}
+	}
+	return nil, r.canceled()
 }
 
 // fillReadAhead starts fetching further blocks and prefetches the next batch of the block list, without blocking. The
@@ -58,47 +77,13 @@ func (r *Reader) fillReadAhead() {
 	}
 }
 
-// streamContext returns the context for the requests of Read. An object of one block needs no separate context, because
-// no seek can cancel its fetch.
-func (r *Reader) streamContext() context.Context {
-	if r.object.Blocks == 1 {
-		return r.ctx
-	}
-	if r.stream == nil {
-		r.stream, r.endStream = context.WithCancel(r.ctx)
-	}
-	return r.stream
-}
-
-// discardFetches waits for the first n fetches, and frees them.
-func (r *Reader) discardFetches(n int) {
-	for _, f := range r.fetches[:n] {
-		<-f.done
-		r.releaseBudget(f)
-		f.block.Release()
-	}
-	r.fetches = r.fetches[n:]
-}
-
-// dropFetched evicts prefetched but unconsumed blocks, farthest first, until at least n bytes are freed. The Reader
-// will fetch them again. It returns how much of the read-ahead memory budget they held.
-func (r *Reader) dropFetched(n int64) (freed int64) {
-	for len(r.fetches) > 0 && freed < n {
-		f := r.fetches[len(r.fetches)-1]
-		select {
-		case <-f.done:
-		default:
-			return freed
-		}
-		if f.err != nil || f.charged == 0 {
-			return freed
-		}
-		freed += f.charged
-		f.block.Release()
-		r.fetches = r.fetches[:len(r.fetches)-1]
-		r.page = slices.Insert(r.page, 0, f.extent)
-	}
-	return freed
+// pageLookup is the request in flight for the next batch of the object's block list.
+type pageLookup struct {
+	// early is set if the lookup is a prefetch, started before the caller needs its blocks.
+	early    bool
+	done     chan struct{}
+	response *pb.LookupAnswer
+	err      error
 }
 
 // startLookup requests the next batch of the object's block list in the background.
@@ -146,43 +131,55 @@ func (r *Reader) takePage() bool {
 	return err == nil
 }
 
-// maxReadRounds bounds how many times a read tries all copies of a block. Their locations are looked up again between
-// rounds.
-const maxReadRounds = 4
-
-// pauseReading waits before a block is read again. Each pause is four times as long as the one before.
-func pauseReading(ctx context.Context, pauses int) {
-	sleep.Backoff{First: 50 * time.Millisecond}.Wait(ctx, 2*pauses)
-}
-
-// awaitNextBlock waits for the next block. After ctx has ended it returns no block, even
-// one that has arrived.
-func (r *Reader) awaitNextBlock() (*fetch, error) {
-	for r.ctx.Err() == nil {
-		r.fillReadAhead()
-		if !r.reserveNextBlock() {
-			break
-		}
-		var done chan struct{}
-		if len(r.fetches) > 0 {
-			done = r.fetches[0].done
-		} else {
-			done = r.lookup.done
-		}
-		select {
-		case <-done:
-			if len(r.fetches) > 0 {
-				return r.fetches[0], nil
-			}
-		case <-r.ctx.Done():
-		}
+// reserveNextBlock waits for memory for the block that the caller needs next, and requests the block unless the
+// read-ahead has done so. It returns false if the Reader's context is done.
+func (r *Reader) reserveNextBlock() bool {
+	if r.options.memory == nil || r.memory.size > 0 {
+		return true
 	}
-	return nil, r.canceled()
+	requested := false
+	switch {
+	case r.memory.dropped:
+	case len(r.fetches) > 0:
+		r.memory.extent, requested = r.fetches[0].extent, true
+	case len(r.page) > 0:
+		r.memory.extent, r.page = r.page[0], r.page[1:]
+	default:
+		return true
+	}
+	size := int64(r.memory.extent.ref.Size)
+	if !r.options.memory.take(r.ctx, size) {
+		return false
+	}
+	r.memory.size, r.memory.dropped = size, false
+	if !requested {
+		f := &fetch{extent: r.memory.extent, done: make(chan struct{})}
+		r.fetches = append([]*fetch{f}, r.fetches...)
+		r.startFetch(r.streamContext(), f)
+	}
+	return true
 }
 
-// canceled returns the error of a Reader whose context is done.
-func (r *Reader) canceled() error {
-	return protocol.Errorf(protocol.Canceled, "reading %s: %w", protocol.Quote(r.name), context.Cause(r.ctx))
+// streamContext returns the context for the requests of Read. An object of one block needs no separate context, because
+// no seek can cancel its fetch.
+func (r *Reader) streamContext() context.Context {
+	if r.object.Blocks == 1 {
+		return r.ctx
+	}
+	if r.stream == nil {
+		r.stream, r.endStream = context.WithCancel(r.ctx)
+	}
+	return r.stream
+}
+
+// discardFetches waits for the first n fetches, and frees them.
+func (r *Reader) discardFetches(n int) {
+	for _, f := range r.fetches[:n] {
+		<-f.done
+		r.releaseBudget(f)
+		f.block.Release()
+	}
+	r.fetches = r.fetches[n:]
 }
 
 // releaseBudget returns f's memory to the read-ahead budget.
@@ -242,6 +239,11 @@ func (r *Reader) fetchBlock(ctx context.Context, e extent) (b *blocks.Block, fet
 	}
 }
 
+// pauseReading waits before a block is read again. Each pause is four times as long as the one before.
+func pauseReading(ctx context.Context, pauses int) {
+	sleep.Backoff{First: 50 * time.Millisecond}.Wait(ctx, 2*pauses)
+}
+
 // explainUnreadable returns ErrChanged instead of err if the object was replaced or deleted, and only this read still
 // keeps its old version from garbage collection. The caller may then read the new version.
 func (r *Reader) explainUnreadable(ctx context.Context, e extent, err error) error {
@@ -254,39 +256,15 @@ func (r *Reader) explainUnreadable(ctx context.Context, e extent, err error) err
 	return err
 }
 
-// explainGone turns the error of a later lookup into ErrChanged if the version being read is gone.
-func (r *Reader) explainGone(err error) error {
-	if k := protocol.KindOf(err); k == protocol.Changed || k == protocol.NotFound {
-		return protocol.Errorf(protocol.Changed, "%s was replaced or deleted while version %s was being read; read it again",
-			protocol.Quote(r.name), r.object.Version)
+func (r *Reader) countFetch(f *fetch) {
+	if f.cached {
+		r.counters.addCached(f.extent.ref.Size)
+	} else {
+		r.counters.addFetched(len(f.block.Plain))
 	}
-	return err
 }
 
-// lookupAgain asks the leader where the copies of e are now, and for a new read token. It returns ErrChanged if the
-// object is no longer the version being read, and no copies if the leader does not respond.
-func (r *Reader) lookupAgain(ctx context.Context, e extent, throughHold bool) (now blocks.Ref, err error) {
-	q := r.lookupRequest(e.offset, 1)
-	if !throughHold {
-		q.Hold = nil
-	}
-	q.Level = pb.Level_LEVEL_LINEARIZABLE
-	readproof.Of(ctx).Drop() // The blockservers may have acted on a newer state.
-	ans, err := r.client.lookupObject(ctx, q)
-	if err = r.explainGone(err); protocol.KindOf(err) == protocol.Changed {
-		return now, err
-	}
-	if err != nil {
-		return now, nil
-	}
-	list, err := parseExtents(ans)
-	if err != nil {
-		return now, err
-	}
-	for _, x := range list {
-		if x.offset == e.offset && x.ref.Hash == e.ref.Hash {
-			return x.ref, nil
-		}
-	}
-	return now, nil
+// canceled returns the error of a Reader whose context is done.
+func (r *Reader) canceled() error {
+	return protocol.Errorf(protocol.Canceled, "reading %s: %w", protocol.Quote(r.name), context.Cause(r.ctx))
 }

@@ -2,6 +2,7 @@ package client
 
 import (
 	"container/list"
+	"slices"
 	"sync"
 )
 
@@ -37,8 +38,6 @@ type readShare struct {
 	next   int
 	place  *list.Element
 }
-
-func newReadBudget(limit int64) *readBudget { return &readBudget{limit: limit} }
 
 func (b *readBudget) setLimit(limit int64) {
 	b.mu.Lock()
@@ -89,6 +88,27 @@ func (b *readBudget) reclaim(s *readShare, n int64) bool {
 		n -= freed
 	}
 	return n <= 0
+}
+
+// dropFetched evicts prefetched but unconsumed blocks, farthest first, until at least n bytes are freed. The Reader
+// will fetch them again. It returns how much of the read-ahead memory budget they held.
+func (r *Reader) dropFetched(n int64) (freed int64) {
+	for len(r.fetches) > 0 && freed < n {
+		f := r.fetches[len(r.fetches)-1]
+		select {
+		case <-f.done:
+		default:
+			return freed
+		}
+		if f.err != nil || f.charged == 0 {
+			return freed
+		}
+		freed += f.charged
+		f.block.Release()
+		r.fetches = r.fetches[:len(r.fetches)-1]
+		r.page = slices.Insert(r.page, 0, f.extent)
+	}
+	return freed
 }
 
 // release returns n bytes of read-ahead memory from s to the budget.

@@ -171,35 +171,6 @@ func (m *ReadMemory) takeBack(n int64) {
 	m.free(n)
 }
 
-// reserveNextBlock waits for memory for the block that the caller needs next, and requests the block unless the
-// read-ahead has done so. It returns false if the Reader's context is done.
-func (r *Reader) reserveNextBlock() bool {
-	if r.options.memory == nil || r.memory.size > 0 {
-		return true
-	}
-	requested := false
-	switch {
-	case r.memory.dropped:
-	case len(r.fetches) > 0:
-		r.memory.extent, requested = r.fetches[0].extent, true
-	case len(r.page) > 0:
-		r.memory.extent, r.page = r.page[0], r.page[1:]
-	default:
-		return true
-	}
-	size := int64(r.memory.extent.ref.Size)
-	if !r.options.memory.take(r.ctx, size) {
-		return false
-	}
-	r.memory.size, r.memory.dropped = size, false
-	if !requested {
-		f := &fetch{extent: r.memory.extent, done: make(chan struct{})}
-		r.fetches = append([]*fetch{f}, r.fetches...)
-		r.startFetch(r.streamContext(), f)
-	}
-	return true
-}
-
 // leaveBlock is called when the caller has got bytes of the current block. Until it reads again, the block may be
 // evicted.
 func (r *Reader) leaveBlock() {

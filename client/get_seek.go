@@ -71,6 +71,12 @@ func (r *Reader) followSeek() error {
 	return nil
 }
 
+// cutCurrent sets current to the part of the current block that the caller reads next.
+func (r *Reader) cutCurrent() {
+	plain := r.currentBlock.Plain
+	r.current = plain[r.at-r.currentFrom : min(r.limit-r.currentFrom, int64(len(plain)))]
+}
+
 // jump cancels the read-ahead, and queues the blocks from the Reader's position on.
 func (r *Reader) jump() error {
 	if r.stream != nil {

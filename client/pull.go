@@ -42,7 +42,7 @@ func (c *Client) Pull(ctx context.Context, from *Client, s Source, bucket, name 
 	}
 	defer from.calls.Done()
 	defer r.cancel(errReaderClosed)
-	if err := r.openAndHold(); err != nil {
+	if err := r.open(); err != nil {
 		return Object{}, err
 	}
 	s.Version, s.VersionID = r.object.Version, r.options.versionID
