@@ -8,6 +8,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"golang.org/x/text/encoding/charmap"
+
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -39,11 +41,7 @@ func hasRawBytes(h http.Header) bool {
 // toStorable returns the text that stands for a header's value.
 func toStorable(name, value string) string {
 	if !utf8.ValidString(value) {
-		latin1 := make([]rune, len(value))
-		for i := range latin1 {
-			latin1[i] = rune(value[i])
-		}
-		value = string(latin1)
+		value, _ = charmap.ISO8859_1.NewDecoder().String(value) // Every byte is a character.
 	}
 	value = strings.ReplaceAll(value, "\t", " ")
 	if name == "Content-Type" && protocol.CheckContentType(value) != nil {

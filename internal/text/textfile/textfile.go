@@ -3,12 +3,12 @@
 package textfile
 
 import (
-	"bytes"
-	"encoding/binary"
 	"io"
 	"os"
 	"strings"
-	"unicode/utf16"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -36,14 +36,8 @@ func Read(path string) ([]byte, error) {
 
 // Decode decodes UTF-8, or UTF-16 with a byte order mark, as PowerShell writes it. All lines then end in \n.
 func Decode(content []byte) string {
-	text := string(content)
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if len(content) >= 2 && order.Uint16(content) == 0xFEFF {
-			units := make([]uint16, len(content)/2)
-			_ = binary.Read(bytes.NewReader(content), order, units) // The content is long enough.
-			text = string(utf16.Decode(units))
-		}
-	}
+	// Nop keeps bytes that are not UTF-8, because a secret must not change. No input makes these decoders fail.
+	text, _, _ := transform.String(unicode.BOMOverride(transform.Nop), string(content))
 	// Concatenated files have a byte order mark in the middle.
 	return strings.NewReplacer("\uFEFF", "", "\r\n", "\n", "\r", "\n").Replace(text)
 }

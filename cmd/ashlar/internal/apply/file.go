@@ -11,7 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/identitysetting"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
+	"github.com/ashlar/ashlar/internal/text/textfile"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -55,7 +55,7 @@ func Parse(name string, file io.Reader, around Surroundings) (*Setup, error) {
 	s := &Setup{}
 	content, err := readLimited(file)
 	if err == nil {
-		err = s.parse(keyfile.Text(content), around)
+		err = s.parse(textfile.Decode(content), around)
 	}
 	if err != nil {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "%s: %w", name, err)

@@ -20,8 +20,8 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/internal/text/textfile"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
 )
@@ -180,7 +180,7 @@ func readLifecycle(file io.Reader) (rules lifecycle.Config, err error) {
 	if err != nil {
 		return rules, err
 	}
-	text := []byte(keyfile.Text(content))
+	text := []byte(textfile.Decode(content))
 	if line := findJSONComment(text); line > 0 {
 		return rules, fmt.Errorf("line %d: JSON has no comments; remove this one, or write the rules in YAML", line)
 	}

@@ -13,8 +13,8 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/internal/text/textfile"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 )
@@ -46,7 +46,7 @@ func readPolicyFile(path string) (string, error) {
 	}
 	defer f.Close()
 	content, err := io.ReadAll(io.LimitReader(f, maxPolicyFile+1))
-	switch text := keyfile.Text(content); {
+	switch text := textfile.Decode(content); {
 	case err != nil:
 		return "", err
 	case len(content) > maxPolicyFile:

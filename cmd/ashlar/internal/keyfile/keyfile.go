@@ -64,7 +64,7 @@ func ReadFrom(name string, r io.Reader) (Key, error) { return read(name, r, Pars
 // ReadToken returns the session token that belongs to the key in a file.
 func ReadToken(path string) (string, error) {
 	return readFile(path, func(content []byte) (string, error) {
-		found, err := settings{idName, tokenName, map[string]setting{}}.read(Text(content))
+		found, err := settings{idName, tokenName, map[string]setting{}}.read(textfile.Decode(content))
 		if errors.Is(err, errNoKey) {
 			err = fmt.Errorf("the key is temporary, so the file also needs a line %s = TOKEN", tokenName)
 		}
@@ -75,7 +75,7 @@ func ReadToken(path string) (string, error) {
 // ReadSecret returns the only line of a file that has a secret alone, as Docker and Kubernetes mount them.
 func ReadSecret(path string) (string, error) {
 	return readFile(path, func(content []byte) (string, error) {
-		secret := strings.TrimSpace(Text(content))
+		secret := strings.TrimSpace(textfile.Decode(content))
 		if secret == "" || strings.Contains(secret, "\n") {
 			return "", errors.New("the file must have one line, with the secret alone")
 		}
@@ -106,9 +106,6 @@ func read[T any](name string, r io.Reader, parse func([]byte) (T, error)) (value
 	return value, nil
 }
 
-// Text is [textfile.Decode].
-func Text(content []byte) string { return textfile.Decode(content) }
-
 var (
 	// assignment matches the variable name at the start of a line, with an optional prefix such as export.
 	assignment = regexp.MustCompile(`(?i)^(?:export\s+|set\s+|\$env:|-\s+)?(\w+)[\s\pZ]*[=:]`)
@@ -135,7 +132,7 @@ var errNoKey = fmt.Errorf("the file needs a line %s = NAME and a line %s = SECRE
 
 // Parse returns the key in the content of a file.
 func Parse(content []byte) (Key, error) {
-	text := Text(content)
+	text := textfile.Decode(content)
 	for _, names := range append([][2]string{{idName, secretName}}, otherNames...) {
 		s := settings{names[0], names[1], map[string]setting{}}
 		if key, err := s.read(text); len(s.found) > 0 || !errors.Is(err, errNoKey) {

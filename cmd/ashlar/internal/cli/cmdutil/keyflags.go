@@ -10,8 +10,8 @@ import (
 	"golang.org/x/term"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/internal/security/atrest"
+	"github.com/ashlar/ashlar/internal/text/textfile"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -92,7 +92,7 @@ func readKeyText(r io.Reader) (string, error) {
 	if err != nil {
 		return "", protocol.Errorf(protocol.InvalidArgument, "--recovery-key-file: %w", err)
 	}
-	return keyfile.Text(text), nil
+	return textfile.Decode(text), nil
 }
 
 // JoinRootKeyHelp is printed after a suggested command for joining the cluster, if that command includes
