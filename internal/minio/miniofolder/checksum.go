@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net/http"
+
+	"github.com/minio/sio"
 )
 
 // These flags accompany the bit of a checksum's algorithm.
@@ -31,7 +33,7 @@ func (v *Version) setChecksums() error {
 		// After a copy that changed the encryption, the checksum is still under the old key, and MinIO shows none.
 		d.rest, _ = decryptAll(mac(v.stored.objectKey, "object-checksum"), d.rest)
 	}
-	if len(d.rest) == 0 || d.rest[0] == packageVersion {
+	if len(d.rest) == 0 || d.rest[0] == sio.Version20 {
 		return nil
 	}
 	flags := d.varint()

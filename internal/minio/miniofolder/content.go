@@ -182,8 +182,11 @@ func (c *content) openPart(p storedPart, offset int64) error {
 	if err != nil {
 		return err
 	}
-	if s.objectKey != nil {
-		c.part = decrypt(s.partKey(p), c.part, uint32(packages))
+	if s.objectKey != nil && p.Size > 0 { // Empty content has no package.
+		c.part, err = decrypt(s.partKey(p), c.part, uint32(packages))
+		if err != nil {
+			return err
+		}
 	}
 	switch {
 	case s.compressed:

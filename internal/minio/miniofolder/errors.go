@@ -3,6 +3,8 @@ package miniofolder
 import (
 	"errors"
 	"fmt"
+
+	"github.com/minio/sio"
 )
 
 // These are the kinds of errors, for errors.Is.
@@ -50,6 +52,9 @@ func tooLarge(what string, limit int, unit string) error {
 func asFailure(err error) error {
 	if _, hasKind := errors.AsType[failure](err); hasKind || err == nil {
 		return err
+	}
+	if _, isCiphertext := errors.AsType[sio.Error](err); isCiphertext {
+		return errCiphertext
 	}
 	return damaged("%v", err)
 }
