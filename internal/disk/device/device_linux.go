@@ -82,7 +82,7 @@ func findMountOf(folder string) (kind, source string) {
 func findMount(mounts, folder string) (kind, source string) {
 	longest := -1
 	for line := range strings.Lines(mounts) {
-		fields := strings.Fields(line)
+		fields := strings.Split(line, " ")
 		if len(fields) < 3 {
 			continue
 		}

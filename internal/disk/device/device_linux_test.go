@@ -43,8 +43,10 @@ func TestFindDrive(t *testing.T) {
 }
 
 func TestFindMount(t *testing.T) {
-	const mounts = "/dev/sda1 / ext4 rw 0 0\ntank/a /srv/a zfs rw 0 0\n/dev/sdb /srv/my\\040disk btrfs rw 0 0\n"
-	for folder, want := range map[string]string{"/srv/a/data": "tank/a", "/srv/a": "tank/a", "/srv/ab": "/dev/sda1", "/srv/my disk/x": "/dev/sdb"} {
+	const mounts = "/dev/sda1 / ext4 rw 0 0\ntank/a /srv/a zfs rw 0 0\n/dev/sdb /srv/my\\040disk btrfs rw 0 0\n/dev/sdc /b\u3000c xfs rw 0 0\n"
+	for folder, want := range map[string]string{
+		"/srv/a/data": "tank/a", "/srv/a": "tank/a", "/srv/ab": "/dev/sda1", "/srv/my disk/x": "/dev/sdb", "/b\u3000c": "/dev/sdc",
+	} {
 		if _, got := findMount(mounts, folder); got != want {
 			t.Errorf("%s is on %s, not %s", folder, got, want)
 		}

@@ -72,7 +72,7 @@ func FindUnmounted(dir, table, now string) (string, error) {
 func DescribeAbove(dir, now string) (mounts string) {
 	lines, _ := os.ReadFile(now)
 	for line := range strings.Lines(string(lines)) {
-		if fields := strings.Fields(line); len(fields) > pointColumn && isBelow(dir+"/", unescapePath(fields[pointColumn])) {
+		if fields := splitFields(line); len(fields) > pointColumn && isBelow(dir+"/", unescapePath(fields[pointColumn])) {
 			mounts += line
 		}
 	}
@@ -83,7 +83,7 @@ func DescribeAbove(dir, now string) (mounts string) {
 func readPlaces(table string, column int) (places []string, err error) {
 	lines, err := os.ReadFile(table)
 	for line := range strings.Lines(string(lines)) {
-		fields := strings.Fields(line)
+		fields := splitFields(line)
 		if len(fields) <= column+1 || strings.HasPrefix(fields[0], "#") {
 			continue
 		}
@@ -92,6 +92,11 @@ func readPlaces(table string, column int) (places []string, err error) {
 		}
 	}
 	return places, err
+}
+
+// splitFields is strings.Fields for a table of mounts, whose paths can have Unicode spaces without an escape.
+func splitFields(line string) []string {
+	return strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune(" \t\r\n", r) })
 }
 
 // escapes undoes the octal escapes of fstab(5) and mountinfo.

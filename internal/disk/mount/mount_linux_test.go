@@ -1,6 +1,7 @@
 package mount
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -15,5 +16,16 @@ func TestDescribeAbove(t *testing.T) {
 	}
 	if got := DescribeAbove("/srv/a\tb", now); got != above {
 		t.Errorf("got %q, want %q", got, above)
+	}
+}
+
+func TestMissingDiskWithAUnicodeSpace(t *testing.T) {
+	base := t.TempDir()
+	place, table := filepath.Join(base, "disk\u00a01"), filepath.Join(base, "fstab")
+	if err := errors.Join(os.Mkdir(place, 0o700), os.WriteFile(table, []byte("LABEL=disk\t"+place+" xfs defaults 0 0\n"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := FindUnmounted(filepath.Join(place, "blocks"), table, Now); got != place || err != nil {
+		t.Errorf("got %q, %v; want %q", got, err, place)
 	}
 }

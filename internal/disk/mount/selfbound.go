@@ -14,7 +14,7 @@ func readSelfBound(now string) (places []string) {
 	lines, _ := os.ReadFile(now) // only Linux has it
 	entries := map[string]entry{}
 	for line := range strings.Lines(string(lines)) {
-		if f := strings.Fields(line); len(f) > 4 {
+		if f := splitFields(line); len(f) > 4 {
 			entries[f[0]] = entry{f[1], f[2], unescapePath(f[3]), unescapePath(f[4])}
 		}
 	}
@@ -35,7 +35,7 @@ func readSelfBound(now string) (places []string) {
 func bindsItself(table, place string) bool {
 	lines, _ := os.ReadFile(table)
 	for line := range strings.Lines(string(lines)) {
-		if f := strings.Fields(line); len(f) > 1 && unescapePath(f[0]) == place && unescapePath(f[1]) == place {
+		if f := splitFields(line); len(f) > 1 && unescapePath(f[0]) == place && unescapePath(f[1]) == place {
 			return true
 		}
 	}

@@ -21,7 +21,7 @@ type Source string
 func SourceOf(point, now string) (source Source) {
 	lines, _ := os.ReadFile(now) // only Linux has it
 	for line := range strings.Lines(string(lines)) {
-		fields := strings.Fields(line)
+		fields := splitFields(line)
 		if len(fields) <= pointColumn || unescapePath(fields[pointColumn]) != point {
 			continue
 		}
