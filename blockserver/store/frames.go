@@ -57,17 +57,6 @@ func (s *Store) VerifyFrames(ctx context.Context, h protocol.Hash, frames []byte
 	return plainSize, portable, err
 }
 
-// StoredSizeOf returns the length of the frames that Put would make of these uncompressed bytes.
-func (s *Store) StoredSizeOf(ctx context.Context, plain []byte) (size int, err error) {
-	buf := buffers.Get(len(plain))
-	defer buffers.Put(buf)
-	err = s.useCodec(ctx, func(codec *blockfile.Codec) error {
-		buf.Data = codec.Compress(plain, buf.Data)
-		return nil
-	})
-	return len(buf.Data), err
-}
-
 // useCodec waits for a free codec and calls use. The store cannot be closed meanwhile.
 func (s *Store) useCodec(ctx context.Context, use func(*blockfile.Codec) error) error {
 	if err := s.beginOperation(ctx); err != nil {
