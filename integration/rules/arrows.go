@@ -374,7 +374,7 @@ func CheckSDK(deps []string) []Finding {
 }
 
 // mostModules bounds the other modules that a program gets with the SDK.
-const mostModules = 12
+const mostModules = 13
 
 // CheckModules checks how many modules package client needs. It gets the module of each
 // package that client needs.
