@@ -92,6 +92,7 @@ func (c *precheck) checkPage(q *pb.PrefixCheckRequest, budget int) (next *pb.Pre
 		return nil, nil
 	}
 	c.job.Cursor = q.After.GetName()
+	checked := q.After.GetChecked()
 	page, last := c.readNextObjects(c.job, budget)
 	for _, n := range page {
 		if c.budget <= maxComparedBlocks || c.bytes >= maxPrefixStepBytes {
@@ -108,11 +109,12 @@ func (c *precheck) checkPage(q *pb.PrefixCheckRequest, budget int) (next *pb.Pre
 		}
 		c.job.Cursor = n.name
 		c.budget--
+		checked++
 	}
 	if last {
 		return nil, c.guardPeaks()
 	}
-	return &pb.PrefixCheckCursor{Name: c.job.Cursor, Bucket: c.ofBucket.toPB(), Owner: c.ofOwner.toPB()}, nil
+	return &pb.PrefixCheckCursor{Name: c.job.Cursor, Bucket: c.ofBucket.toPB(), Owner: c.ofOwner.toPB(), Checked: checked}, nil
 }
 
 func (c *precheck) startOnOverlay(cmd *record.Command) error {

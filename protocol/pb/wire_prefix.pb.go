@@ -1665,8 +1665,10 @@ type PrefixCheckCursor struct {
 	// The last name that is done.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// What the names so far add to the target bucket, and to its owner.
-	Bucket        *UsageGrowth `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	Owner         *UsageGrowth `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
+	Bucket *UsageGrowth `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Owner  *UsageGrowth `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
+	// How many names are done.
+	Checked       uint64 `protobuf:"varint,4,opt,name=checked,proto3" json:"checked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1720,6 +1722,13 @@ func (x *PrefixCheckCursor) GetOwner() *UsageGrowth {
 		return x.Owner
 	}
 	return nil
+}
+
+func (x *PrefixCheckCursor) GetChecked() uint64 {
+	if x != nil {
+		return x.Checked
+	}
+	return 0
 }
 
 type UsageGrowth struct {
@@ -1920,11 +1929,12 @@ const file_wire_prefix_proto_rawDesc = "" +
 	"\x05after\x18\b \x01(\v2\x1c.ashlar.v1.PrefixCheckCursorR\x05after\x120\n" +
 	"\x04fork\x18\t \x01(\v2\x1c.ashlar.v1.BucketForkRequestR\x04fork\"E\n" +
 	"\x11PrefixCheckAnswer\x120\n" +
-	"\x04next\x18\x01 \x01(\v2\x1c.ashlar.v1.PrefixCheckCursorR\x04next\"\x85\x01\n" +
+	"\x04next\x18\x01 \x01(\v2\x1c.ashlar.v1.PrefixCheckCursorR\x04next\"\x9f\x01\n" +
 	"\x11PrefixCheckCursor\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x06bucket\x18\x02 \x01(\v2\x16.ashlar.v1.UsageGrowthR\x06bucket\x12,\n" +
-	"\x05owner\x18\x03 \x01(\v2\x16.ashlar.v1.UsageGrowthR\x05owner\"Y\n" +
+	"\x05owner\x18\x03 \x01(\v2\x16.ashlar.v1.UsageGrowthR\x05owner\x12\x18\n" +
+	"\achecked\x18\x04 \x01(\x04R\achecked\"Y\n" +
 	"\vUsageGrowth\x12#\n" +
 	"\x03sum\x18\x01 \x01(\v2\x11.ashlar.v1.AmountR\x03sum\x12%\n" +
 	"\x04peak\x18\x02 \x01(\v2\x11.ashlar.v1.AmountR\x04peakB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"

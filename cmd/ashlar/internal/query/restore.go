@@ -141,6 +141,14 @@ func (p *RestorePlan) Run(ctx context.Context, c *client.Client, goOn func() boo
 	return true, nil
 }
 
+// Progress says what an unfinished plan is doing, and for how many objects it has done that.
+func (p *RestorePlan) Progress() (doing string, objects uint64) {
+	if p.IsCompared {
+		return "checking objects", p.checkAfter.GetChecked()
+	}
+	return "comparing objects", p.Restored + p.Deleted + p.Unchanged
+}
+
 func (p *RestorePlan) comparePage(ctx context.Context, c *client.Client, onChange func(Step) error) error {
 	q := &pb.RestorePreviewRequest{Bucket: p.Bucket, Prefix: p.Prefix, At: pbversion.To(p.To.Version), After: p.compareAfter, Who: p.Who}
 	path := protocol.PathRestorePreview

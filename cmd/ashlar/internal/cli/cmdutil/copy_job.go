@@ -42,7 +42,10 @@ func (j *CopyJob) Run(
 	// print the id.
 	lasting, stop := sleep.WithGrace(ctx, cancelTimeout)
 	defer stop()
-	if j.ID, err = start(lasting); err != nil {
+	checked := j.App.Screen.ShowCount("checking objects before the job")
+	j.ID, err = start(client.WithCheckProgress(lasting, checked.Set))
+	checked.Done()
+	if err != nil {
 		if lasting.Err() != nil || errors.Is(err, client.ErrUnknownOutcome) {
 			j.App.Screen.Notef("ashlar: the job may have started anyway; see `ashlar job list --ended`")
 		}
