@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -27,7 +28,7 @@ func blockSizeText(n int) string {
 	if n == 0 {
 		return "default"
 	}
-	return QuotaText(int64(n))
+	return report.QuotaText(int64(n))
 }
 
 // ParseDefaultBlockSize reads a cluster's block size, which applies to buckets without their own.

@@ -22,23 +22,6 @@ func ParseQuota(input string) (int64, error) {
 	return int64(n), nil
 }
 
-// QuotaText returns a text that ParseQuota reads as exactly n, with the unit that needs the fewest digits.
-func QuotaText(n int64) string {
-	if n == 0 {
-		return "off"
-	}
-	number, unit := n, "B"
-	for i, binary, decimal := 0, int64(1), int64(1); i < len("KMGTPE"); i++ {
-		if decimal *= 1000; n%decimal == 0 && n/decimal < number {
-			number, unit = n/decimal, "kMGTPE"[i:i+1]+"B"
-		}
-		if binary <<= 10; n%binary == 0 && n/binary < number {
-			number, unit = n/binary, "KMGTPE"[i:i+1]+"iB"
-		}
-	}
-	return fmt.Sprintf("%d %s", number, unit)
-}
-
 // ParseObjectQuota reads a number of objects, or off, which is 0.
 func ParseObjectQuota(text string) (int64, error) {
 	if strings.EqualFold(text, "off") {

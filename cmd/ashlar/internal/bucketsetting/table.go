@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -54,7 +55,7 @@ var All = []Setting{
 	{
 		Name: "quota", Label: "the size quota",
 		Help: "refuse writes that would make the bucket larger than this `limit`, a size as in 500GiB, or off",
-		value: valueOf(ParseQuota, QuotaText,
+		value: valueOf(ParseQuota, report.QuotaText,
 			func(b client.Bucket) int64 { return b.Quota.Bytes },
 			func(c *client.BucketChange, v int64) { c.QuotaBytes = &v }),
 	},

@@ -8,6 +8,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bandwidth"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -84,7 +85,7 @@ func (f *LimitField) Warn(text string) []string {
 // Text returns a text that Parse reads as exactly n.
 func (f *LimitField) Text(n uint64) string {
 	if f.isSize {
-		return bucketsetting.QuotaText(int64(n))
+		return report.QuotaText(int64(n))
 	}
 	return bucketsetting.ObjectQuotaText(int64(n))
 }

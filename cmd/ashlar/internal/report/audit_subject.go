@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -169,9 +168,9 @@ func (r Audit) describeChanges() (changes []string) {
 		n, err := strconv.ParseInt(value, 10, 64)
 		switch {
 		case err == nil && name == "quota":
-			changed = "quota " + bucketsetting.QuotaText(n)
+			changed = "quota " + QuotaText(n)
 		case err == nil && name == "bandwidth":
-			changed = "bandwidth " + bucketsetting.QuotaText(n) + "/s"
+			changed = "bandwidth " + QuotaText(n) + "/s"
 		}
 		changes = append(changes, text.SafeName(changed))
 	}

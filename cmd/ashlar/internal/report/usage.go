@@ -1,6 +1,10 @@
 package report
 
-import "github.com/ashlar/ashlar/client"
+import (
+	"fmt"
+
+	"github.com/ashlar/ashlar/client"
+)
 
 // Amount is a number of objects and the sum of their sizes.
 type Amount struct {
@@ -54,4 +58,21 @@ type FolderSizes struct {
 type FolderUsage struct {
 	Prefix string `json:"prefix"`
 	Amount
+}
+
+// QuotaText returns a text that bucketsetting.ParseQuota reads as exactly n, with the unit that needs the fewest digits.
+func QuotaText(n int64) string {
+	if n == 0 {
+		return "off"
+	}
+	number, unit := n, "B"
+	for i, binary, decimal := 0, int64(1), int64(1); i < len("KMGTPE"); i++ {
+		if decimal *= 1000; n%decimal == 0 && n/decimal < number {
+			number, unit = n/decimal, "kMGTPE"[i:i+1]+"B"
+		}
+		if binary <<= 10; n%binary == 0 && n/binary < number {
+			number, unit = n/binary, "KMGTPE"[i:i+1]+"iB"
+		}
+	}
+	return fmt.Sprintf("%d %s", number, unit)
 }

@@ -129,7 +129,7 @@ func showUsage(ctx context.Context, a *app.App, c *client.Client, bucket string)
 			objects = bucketsetting.ObjectQuotaText(u.Quota.Objects)
 		}
 		if u.Quota.Bytes > 0 {
-			size = bucketsetting.QuotaText(u.Quota.Bytes)
+			size = report.QuotaText(u.Quota.Bytes)
 		}
 		rows = append(rows, []string{"quota", objects, size})
 	}
@@ -174,7 +174,7 @@ func usageText(u client.Usage) string {
 func quotaText(quota client.Amount) string {
 	var limits []string
 	if quota.Bytes > 0 {
-		limits = append(limits, bucketsetting.QuotaText(quota.Bytes))
+		limits = append(limits, report.QuotaText(quota.Bytes))
 	}
 	if quota.Objects > 0 {
 		limits = append(limits, text.Count(uint64(quota.Objects), "object"))

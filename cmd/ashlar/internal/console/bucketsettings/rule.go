@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
@@ -194,5 +194,5 @@ func sizeText(size *int64) string {
 	case *size == 0:
 		return "0 B"
 	}
-	return bucketsetting.QuotaText(*size)
+	return report.QuotaText(*size)
 }

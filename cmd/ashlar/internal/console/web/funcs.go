@@ -13,7 +13,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
 )
 
@@ -57,7 +57,7 @@ func number(n any) float64 { return reflect.ValueOf(n).Convert(reflect.TypeFor[f
 
 // formatQuota shows a limit in the unit in which it was probably set, as the commands do.
 func formatQuota(n any) string {
-	return bucketsetting.QuotaText(reflect.ValueOf(n).Convert(reflect.TypeFor[int64]()).Int())
+	return report.QuotaText(reflect.ValueOf(n).Convert(reflect.TypeFor[int64]()).Int())
 }
 
 func formatCount(n any) string { return humanize.Commaf(math.Round(number(n))) }
