@@ -9,12 +9,19 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/block/blockindex"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
+
+// restoreLoss is a part of the loss that `ashlar rebuild` and `ashlar cluster drill` print as JSON.
+type restoreLoss struct {
+	Decodable   uint64 `json:"decodable_blocks"`
+	Salvageable uint64 `json:"salvageable_blocks"`
+	Missing     uint64 `json:"missing_blocks"`
+	Unreadable  uint64 `json:"unreadable_objects"`
+}
 
 // TestRebuildWithStripes loses all metadata and one node. It finds the newest backup in the folders of the other nodes.
 func TestRebuildWithStripes(t *testing.T) {
@@ -36,7 +43,7 @@ func TestRebuildWithStripes(t *testing.T) {
 	}
 	var rebuilt struct {
 		Generation int
-		Loss       backup.Loss
+		Loss       restoreLoss
 	}
 	b.runForJSON(&rebuilt, args...)
 	if l := rebuilt.Loss; l.Decodable == 0 || l.Salvageable+l.Missing+l.Unreadable > 0 {
@@ -57,8 +64,8 @@ func TestRebuildWithStripes(t *testing.T) {
 }
 
 // drill fails the test unless every object can be read by the backup.
-func (b *codedBed) drill(args ...string) backup.Loss {
-	var result struct{ Loss backup.Loss }
+func (b *codedBed) drill(args ...string) restoreLoss {
+	var result struct{ Loss restoreLoss }
 	b.runForJSON(&result, append([]string{"cluster", "drill", "--all", "--scratch", b.t.TempDir()}, args...)...)
 	return result.Loss
 }
