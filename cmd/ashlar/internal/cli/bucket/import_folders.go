@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/miniomode"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/minio/miniofolder"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -24,7 +25,7 @@ import (
 func splitDrives(args []string) (drives, buckets []string) {
 	var seen []string
 	for i, arg := range args {
-		folders, err := cmdutil.ExpandFolders(arg)
+		folders, err := disks.ExpandFolders(arg)
 		if err != nil || strings.Contains(arg, "://") {
 			break
 		}

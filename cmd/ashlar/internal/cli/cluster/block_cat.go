@@ -6,6 +6,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/heal"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -23,7 +24,7 @@ func blockCatCommand(a *app.App) *cobra.Command {
 			if len(folders) == 0 {
 				return protocol.Errorf(protocol.InvalidArgument, "name the disk with --dir FOLDER; `ashlar block get` reads from the cluster")
 			}
-			if folders, err = cmdutil.ExpandFolders(folders...); err != nil {
+			if folders, err = disks.ExpandFolders(folders...); err != nil {
 				return err
 			}
 			hashes := make([]protocol.Hash, len(args))

@@ -14,10 +14,10 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/protocol"
@@ -237,7 +237,7 @@ func expandServerFolders(args []string) (folders []string, err error) {
 		if at := strings.LastIndex(arg, "="); at > 0 {
 			arg = arg[:at]
 		}
-		paths, err := cmdutil.ExpandFolders(arg)
+		paths, err := disks.ExpandFolders(arg)
 		if err != nil {
 			return nil, err
 		}

@@ -24,7 +24,7 @@ func diskUnlockCommand(a *app.App) *cobra.Command {
 				return protocol.Errorf(protocol.InvalidArgument,
 					"unlock needs --recovery-key-file, and the new root key in --root-key-file or --root-key-command; `ashlar root-key new` makes one")
 			}
-			dirs, err := cmdutil.ExpandFolders(dirs...)
+			dirs, err := disks.ExpandFolders(dirs...)
 			if err != nil {
 				return err
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/heal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -69,7 +70,7 @@ func HealCommand(a *app.App) *cobra.Command {
 }
 
 func (f *healFlags) run(ctx context.Context, a *app.App, args []string) (err error) {
-	if f.Disks, err = cmdutil.ExpandFolders(f.Disks...); err != nil {
+	if f.Disks, err = disks.ExpandFolders(f.Disks...); err != nil {
 		return err
 	}
 	if f.Wait <= 0 {

@@ -91,7 +91,7 @@ func (r *rebuild) run(ctx context.Context, a *app.App, file string) (err error) 
 		return protocol.Errorf(protocol.InvalidArgument,
 			"name the blockservers that are left: --blockservers ADDRESSES, or --data FOLDER for each folder of one that does not run")
 	}
-	if r.folders, err = cmdutil.ExpandFolders(r.folders...); err != nil {
+	if r.folders, err = disks.ExpandFolders(r.folders...); err != nil {
 		return err
 	}
 	keys, err := r.keys.Load(ctx, a)

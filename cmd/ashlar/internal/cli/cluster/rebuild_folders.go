@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/repair"
@@ -25,7 +24,7 @@ func (r *rebuild) repairFolders(ctx context.Context, a *app.App) error {
 		return protocol.Errorf(protocol.InvalidArgument,
 			"to repair a stopped server, name each of its folders with --data; --blockservers, --of-generation, --plain and --without-secrets need a FILE")
 	}
-	folders, err := cmdutil.ExpandFolders(r.folders...)
+	folders, err := disks.ExpandFolders(r.folders...)
 	if err != nil {
 		return err
 	}

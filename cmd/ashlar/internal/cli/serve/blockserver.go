@@ -17,14 +17,13 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
 	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/internal/security/atrest"
-	"github.com/ashlar/ashlar/internal/text"
-	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
@@ -60,10 +59,10 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var err error
-			if cfg.Data, err = parseDataDirs(data); err != nil {
+			if cfg.Data, err = disks.ParseDataDirs(data); err != nil {
 				return err
 			}
-			if err := refuseVanishedStore(data, cfg.Data, cfg.Format, mayBeMountPoint); err != nil {
+			if err := disks.RefuseVanishedStore(data, cfg.Data, cfg.Format, disks.MayBeMountPoint); err != nil {
 				return err
 			}
 			cfg.RefuseEmpty = !cfg.Format
@@ -90,10 +89,10 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 				return err
 			}
 			defer service.Close()
-			warnOfLiteralRanges(logger, cfg.Data)
+			disks.WarnOfLiteralRanges(logger, cfg.Data)
 			cfg.Logger, cfg.OnReady = logger, service.Ready
 			start := monitor.Start{
-				Role: diagnosis.Blockserver, Folders: pathsOf(cfg.Data), Endpoints: cfg.Metaservers, Join: cfg.Join,
+				Role: diagnosis.Blockserver, Folders: disks.PathsOf(cfg.Data), Endpoints: cfg.Metaservers, Join: cfg.Join,
 				Listen: hostport.Host(cfg.Listen), Address: cmp.Or(cfg.Advertise, cfg.Listen),
 			}
 			single := singleRole{Start: start, rootKey: rootKey, notify: receivers, ledger: "blockserver " + cfg.Listen, logger: logger, badHost: badHost}
@@ -134,36 +133,4 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 	bindServerTLS(f, &cfg.TLS, trust.Block)
 	f.BoolVar(&cfg.Insecure, "insecure", false, "listen beyond loopback without TLS; with TLS, accept others without it too")
 	return cmd
-}
-
-// parseDataDirs reads FOLDER or FOLDER=CAPACITY, and expands ranges.
-func parseDataDirs(data []string) ([]store.Dir, error) {
-	if len(data) == 0 {
-		return nil, protocol.Errorf(protocol.InvalidArgument, "--data is required; give it once for each disk, as in --data /srv/disk1")
-	}
-	var out []store.Dir
-	for _, input := range data {
-		folder, capacity, limited := input, "", false
-		if at := strings.LastIndex(input, "="); at >= 0 {
-			folder, capacity, limited = input[:at], input[at+1:], true
-		}
-		d := store.Dir{Path: folder}
-		if limited {
-			var err error
-			if d.Capacity, err = text.ParseCapacity(capacity); err != nil {
-				return nil, err
-			}
-		}
-		if folder == "" {
-			return nil, protocol.Errorf(protocol.InvalidArgument, "%s names no data folder; write FOLDER or FOLDER=CAPACITY", protocol.Quote(input))
-		}
-		paths, err := cmdutil.ExpandFolders(folder)
-		if err != nil {
-			return nil, err
-		}
-		for _, d.Path = range paths {
-			out = append(out, d)
-		}
-	}
-	return out, nil
 }

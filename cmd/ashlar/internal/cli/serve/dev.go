@@ -72,7 +72,7 @@ func DevCommand(a *app.App) *cobra.Command {
 
 func (f *devFlags) run(ctx context.Context, a *app.App) error {
 	if _, err := os.Stat(f.dir); err != nil {
-		if err := refuseRange(f.dir); err != nil {
+		if err := disks.RefuseRange(f.dir); err != nil {
 			return err
 		}
 	}

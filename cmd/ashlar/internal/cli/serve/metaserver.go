@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
@@ -133,7 +134,7 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 	if m.cfg.Dir == "" {
 		return protocol.Errorf(protocol.InvalidArgument, "--dir is required; name the folder that holds this metaserver's state")
 	}
-	if err := refuseRange(m.cfg.Dir); err != nil {
+	if err := disks.RefuseRange(m.cfg.Dir); err != nil {
 		return err
 	}
 	ports := []serverPort{

@@ -15,7 +15,6 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/miniomode"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
@@ -38,7 +37,7 @@ var (
 // minioCommand returns `ashlar minio`, which translates MinIO's command line and environment variables into f, the
 // flags of the command server, and then runs that command.
 func minioCommand(a *app.App, server *cobra.Command, f *serverFlags) *cobra.Command {
-	line := miniomode.CommandLine{Expand: cmdutil.ExpandFolders}
+	line := miniomode.CommandLine{Expand: disks.ExpandFolders}
 	cmd := &cobra.Command{
 		Use:   "minio [server DIR...]",
 		Short: "Run a server with MinIO's command line, variables and defaults",

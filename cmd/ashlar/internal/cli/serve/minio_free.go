@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/text"
 )
@@ -42,7 +43,7 @@ func minioFreeCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if source.Folders, err = cmdutil.ExpandFolders(args...); err != nil {
+			if source.Folders, err = disks.ExpandFolders(args...); err != nil {
 				return err
 			}
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {

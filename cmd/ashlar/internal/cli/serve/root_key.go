@@ -52,10 +52,10 @@ func dropDestroyedKey(root atrest.Settings, log *slog.Logger) atrest.Settings {
 // an empty one may be the mount point of a dead disk, so it is left to the block store, which checks it if no disk is
 // missing.
 func listNewFolders(cfg blockserver.Config) []string {
-	if !cfg.Format && disks.HasAnyStore(pathsOf(cfg.Data)) { // It does not wait for a disk that hangs.
+	if !cfg.Format && disks.HasAnyStore(disks.PathsOf(cfg.Data)) { // It does not wait for a disk that hangs.
 		return nil
 	}
-	return withoutStores(pathsOf(cfg.Data)...)
+	return withoutStores(disks.PathsOf(cfg.Data)...)
 }
 
 func withoutStores(folders ...string) []string {

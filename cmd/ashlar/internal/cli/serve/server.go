@@ -3,6 +3,7 @@ package serve
 import (
 	"cmp"
 	"context"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -132,14 +133,14 @@ func (f *serverFlags) bind(flags *pflag.FlagSet) {
 
 // run validates as much as possible before touching a disk, and then runs all servers of this machine.
 func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err error) {
-	if f.cfg.Disks, err = parseDataDirs(args); err != nil {
+	if f.cfg.Disks, err = disks.ParseDataDirs(args); err != nil {
 		return err
 	}
 	if err := cmp.Or(refuseVerb(args[0]), refuseAddresses(args), refuseServerPort(f.cfg.Listen)); err != nil {
 		return err
 	}
 	wasDisk := func(dir string) bool { return disks.WasDisk(a.ServerMemory(), dir) }
-	if err := refuseVanishedStore(args, f.cfg.Disks, f.cfg.Format, wasDisk); err != nil {
+	if err := disks.RefuseVanishedStore(args, f.cfg.Disks, f.cfg.Format, wasDisk); err != nil {
 		return err
 	}
 	if f.cfg.BasePort <= 0 {
@@ -172,7 +173,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 		return err
 	}
 	refuse := func(err error) error {
-		server.ReportRefusedStart(cmd.Context(), notifier, pathsOf(f.cfg.Disks), err)
+		server.ReportRefusedStart(cmd.Context(), notifier, disks.PathsOf(f.cfg.Disks), err)
 		return err
 	}
 	if f.cfg.ClusterSecret, err = f.readClusterSecret(a); err != nil {
@@ -188,7 +189,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	if err := f.gateway.check(cmd, logger, server.DivideMemory(gateway.FindResources(), &f.cfg)); err != nil {
 		return refuse(err)
 	}
-	warnOfLiteralRanges(logger, f.cfg.Disks)
+	disks.WarnOfLiteralRanges(logger, f.cfg.Disks)
 	if !f.cfg.LogInSegments && len(f.cfg.Disks) > 1 {
 		logger.Warn("with --raft-log database, one disk that hangs can stop this whole server; leave that setting out")
 	}
@@ -231,7 +232,7 @@ func parseMetadataDirs(values []string) (paths []string, isNone bool, err error)
 			return nil, false, protocol.Errorf(protocol.InvalidArgument,
 				"--metadata-dir must be a comma-separated list of folders, or the single word none; not %s", protocol.Quote(value))
 		}
-		dirs, err := parseDataDirs([]string{value})
+		dirs, err := disks.ParseDataDirs([]string{value})
 		if err != nil {
 			return nil, false, err
 		}
@@ -239,7 +240,30 @@ func parseMetadataDirs(values []string) (paths []string, isNone bool, err error)
 			return nil, false, protocol.Errorf(protocol.InvalidArgument,
 				"--metadata-dir %s must not have a capacity, which only data folders take; leave it out", protocol.Quote(value))
 		}
-		paths = append(paths, pathsOf(dirs)...)
+		paths = append(paths, disks.PathsOf(dirs)...)
 	}
 	return paths, false, nil
+}
+
+// refuseVerb rejects `ashlar server start`, which would create a store in a folder of that name. A folder that exists
+// is accepted.
+func refuseVerb(first string) error {
+	if slices.Contains([]string{"start", "stop", "restart", "status"}, first) && !disks.MayBeMountPoint(first) {
+		return protocol.Errorf(protocol.InvalidArgument,
+			"`ashlar server` takes data folders, and has no command %[1]s; run `ashlar server DIR` to start, Ctrl-C to stop, and `ashlar status` for the state. For a folder of that name, write ./%[1]s", first)
+	}
+	return nil
+}
+
+// refuseAddresses rejects `ashlar server data :9000`, which would take the address for a second disk. A folder that exists
+// is accepted.
+func refuseAddresses(args []string) error {
+	for _, arg := range args {
+		_, port, _ := net.SplitHostPort(arg)
+		if isNumber(port) && !strings.ContainsAny(arg, `/\`) && !disks.MayBeMountPoint(arg) {
+			return protocol.Errorf(protocol.InvalidArgument,
+				"`ashlar server` takes data folders, and %[1]s looks like an address; write --s3-listen %[1]s. For a folder of that name, write ./%[1]s", arg)
+		}
+	}
+	return nil
 }

@@ -82,8 +82,8 @@ func (l serviceLine) listFolders(values map[string]string) ([]string, error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
-	dirs, err := parseDataDirs(names)
-	return pathsOf(dirs), err
+	dirs, err := disks.ParseDataDirs(names)
+	return disks.PathsOf(dirs), err
 }
 
 // listAddedFolders returns the folders of the line that the stored settings lack.
