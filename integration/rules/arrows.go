@@ -71,7 +71,7 @@ var rooms = []room{
 	{program + "transfer", withSDK(program+"app", program+"terminal", program+"transfer/...")},
 	{program + "terminal", []string{"protocol"}},
 
-	// The server. It knows neither flags nor the terminal, and only its top serves the console.
+	// The server, and the tools that work on its machine. It knows no flags, and only its top serves the console.
 	{
 		program + "server/machine",
 		withSDK("blockserver/...", "metaserver/...", "cmd/backup", program+"apply", program+"encryptcluster", program+"giveup",
@@ -93,6 +93,11 @@ var rooms = []room{
 		program + "server/role",
 		withSDK("blockserver", "blockserver/durable", "metaserver", "metaserver/replica", program+"report", program+"server/control",
 			program+"server/diagnosis", program+"server/disks", program+"server/monitor", program+"server/notify"),
+	},
+	{
+		program + "server/service",
+		withSDK("blockserver/durable", program+"app", program+"config", program+"terminal", program+"server/control", program+"server/diagnosis",
+			program+"server/disks", program+"server/monitor", program+"server/ports", program+"server/role"),
 	},
 	{program + "server/ports", []string{"protocol"}},
 	{program + "server/aside", nil},

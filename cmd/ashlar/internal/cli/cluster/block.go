@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -49,7 +50,7 @@ func BlockCommand(a *app.App) *cobra.Command {
 }
 
 func putBlock(ctx context.Context, a *app.App, from string) error {
-	in := cmdutil.Interruptible(ctx, a.In)
+	in := terminal.Interruptible(ctx, a.In)
 	if from != "-" {
 		f, err := os.Open(from)
 		if err != nil {

@@ -1,8 +1,6 @@
 package cmdutil
 
 import (
-	"context"
-	"io"
 	"math"
 	"os"
 	"strings"
@@ -52,18 +50,6 @@ func ReadImportedKey(a *app.App, args []string, fromEnv bool) (key keyfile.Key, 
 	}
 	return key, protocol.Errorf(protocol.InvalidArgument,
 		"name one file that has the key, - for standard input, or --from-env; the id and the secret cannot be arguments, because other users can see a command line")
-}
-
-// Interruptible returns a reader that reads r until ctx is done. Without it, a read from an
-// idle terminal or pipe would block forever.
-func Interruptible(ctx context.Context, r io.Reader) io.Reader {
-	pr, pw := io.Pipe()
-	context.AfterFunc(ctx, func() { _ = pw.CloseWithError(context.Cause(ctx)) })
-	go func() {
-		_, err := io.Copy(pw, r)
-		_ = pw.CloseWithError(err)
-	}()
-	return pr
 }
 
 // ParseBandwidth returns bytes per second, or 0 for no limit. K, M and G are powers of 1024, as for rclone.

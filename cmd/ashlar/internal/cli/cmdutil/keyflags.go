@@ -10,6 +10,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/internal/text/textfile"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"
@@ -69,7 +70,7 @@ func ReadRecoveryKey(ctx context.Context, a *app.App, file string) (string, erro
 		defer f.Close()
 		return readKeyText(f)
 	}
-	in := Interruptible(ctx, a.In)
+	in := terminal.Interruptible(ctx, a.In)
 	if f, ok := a.In.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
 		return readKeyText(in)
 	}

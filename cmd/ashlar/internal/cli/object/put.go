@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
@@ -154,7 +155,7 @@ func (f *putFlags) putFile(
 }
 
 func (f *putFlags) putStream(ctx context.Context, a *app.App, from string, o location.Object, opts []client.Option) error {
-	r := cmdutil.Interruptible(ctx, a.In)
+	r := terminal.Interruptible(ctx, a.In)
 	if from != "-" {
 		file, err := os.Open(from)
 		if err != nil {

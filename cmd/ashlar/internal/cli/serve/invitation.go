@@ -6,18 +6,13 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/service"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/metaserver"
 )
 
-// pathInvitation is the command of package control that returns the *invitation of this run of a metaserver, or nil.
-const pathInvitation = "/invitation"
-
-// invitation is what a metaserver offers after it has started a new cluster.
-type invitation struct {
-	metaserver.Invitation
-	IsEncrypted bool
-}
+type invitation role.Invitation
 
 // lineStyle has the words that differ between servers that are started by hand and services.
 type lineStyle struct {
@@ -27,7 +22,7 @@ type lineStyle struct {
 
 var (
 	byHand     = lineStyle{metaFolder: " --dir DIR", blockFolder: "DIR", rootKeyFile: "FILE"}
-	asServices = lineStyle{isService: true, blockFolder: disksFolder + "DISK/blocks", rootKeyFile: settingsFolder + "root.key"}
+	asServices = lineStyle{isService: true, blockFolder: service.DisksFolder + "DISK/blocks", rootKeyFile: service.SettingsFolder + "root.key"}
 )
 
 // line returns the command that adds a server. All users of a machine can see the arguments of its processes, so a

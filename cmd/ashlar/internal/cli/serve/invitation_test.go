@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
 	"github.com/ashlar/ashlar/metaserver"
 )
 
@@ -34,7 +35,7 @@ func TestInvitationNamesTheRootKey(t *testing.T) {
 func TestServiceGetsItsInvitationFromTheServer(t *testing.T) {
 	offer := metaserver.Invitation{Admin: "h:7430", Meta: "m", Block: "b", Gateway: "g", Operator: "o"}
 	var server control.Server
-	control.Handle(&server, pathInvitation, func(context.Context, struct{}) (*invitation, error) {
+	control.Handle(&server, role.PathInvitation, func(context.Context, struct{}) (*invitation, error) {
 		return &invitation{Invitation: offer, IsEncrypted: true}, nil
 	})
 	socket := filepath.Join(t.TempDir(), "record")
@@ -43,7 +44,7 @@ func TestServiceGetsItsInvitationFromTheServer(t *testing.T) {
 	}
 	defer server.Close()
 	var got invitation
-	if err := control.Call(t.Context(), socket, pathInvitation, struct{}{}, &got); err != nil {
+	if err := control.Call(t.Context(), socket, role.PathInvitation, struct{}{}, &got); err != nil {
 		t.Fatal(err)
 	}
 	for _, line := range []string{

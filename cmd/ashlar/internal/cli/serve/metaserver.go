@@ -186,7 +186,7 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 	}
 	single := singleRole{Start: start, rootKey: m.rootKey, notify: m.notify, ledger: m.cfg.AdminListen, logger: logger, badHost: badHost}
 	return single.run(cmd, a, func(ctx context.Context, p *role.Process) error {
-		control.Handle(p.Control(), pathInvitation, func(context.Context, struct{}) (*invitation, error) { return invited.Load(), nil })
+		control.Handle(p.Control(), role.PathInvitation, func(context.Context, struct{}) (*invitation, error) { return invited.Load(), nil })
 		return p.ServeOnDisks(ctx, m.format || m.cfg.RestoreFrom != "", func() error {
 			if err := p.CheckJoin(ctx, start.ReadCluster(), start.Folders, m.cfg.Token); err != nil {
 				return err

@@ -78,3 +78,12 @@ func TestAGatewayDoesNotLeaveItsClusterForTheTokenOfAnother(t *testing.T) {
 		t.Errorf("with a folder of the token's cluster: %v", err)
 	}
 }
+
+// serveAdminPort responds like a metaserver of this cluster.
+func serveAdminPort(t *testing.T, cluster protocol.ID) *httptest.Server {
+	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set(protocol.HeaderCluster, cluster.String())
+	}))
+	t.Cleanup(s.Close)
+	return s
+}

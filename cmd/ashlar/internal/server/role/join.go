@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/internal/disk/hung"
+	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
@@ -78,4 +79,13 @@ func (p *Process) findMember() (monitor.Record, bool) {
 	}
 	member, _ := hung.Call(new(hung.Guard), disks.Timeout, func() (monitor.Record, error) { return p.cfg.FindMember(p.cfg.Memory), nil })
 	return member, member.HasServed
+}
+
+// PathInvitation is the command of package control that returns the *Invitation of this run of a metaserver, or nil.
+const PathInvitation = "/invitation"
+
+// Invitation is what a metaserver offers after it has started a new cluster.
+type Invitation struct {
+	metaserver.Invitation
+	IsEncrypted bool
 }

@@ -1,4 +1,4 @@
-package serve
+package service
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -119,7 +119,7 @@ func (s *roleService) handOver(ctx context.Context, flag, value string) (string,
 		}
 		return path, s.writeForUser(path, strings.NewReader(key.Text()))
 	case flag == "recovery-key-file":
-		key, err := cmdutil.ReadRecoveryKey(ctx, s.app, value)
+		key, err := s.readRecoveryKey(ctx, value)
 		if err != nil {
 			return "", err
 		}
@@ -130,7 +130,7 @@ func (s *roleService) handOver(ctx context.Context, flag, value string) (string,
 			return "", protocol.Errorf(protocol.InvalidArgument, "--restore-from: %w", err)
 		}
 		defer backup.Close()
-		return s.backupCopy(), s.writeForUser(s.backupCopy(), cmdutil.Interruptible(ctx, backup))
+		return s.backupCopy(), s.writeForUser(s.backupCopy(), terminal.Interruptible(ctx, backup))
 	}
 	return value, nil
 }

@@ -1,13 +1,10 @@
-package serve
+package service
 
 import (
 	"cmp"
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/internal/health/advice"
@@ -16,8 +13,8 @@ import (
 )
 
 const (
-	// settingsFolder and disksVariable are those of the units in deploy/systemd.
-	settingsFolder = "/etc/ashlar/"
+	// SettingsFolder and disksVariable are those of the units in deploy/systemd.
+	SettingsFolder = "/etc/ashlar/"
 	disksVariable  = "ASHLAR_DISKS"
 )
 
@@ -30,7 +27,20 @@ var recoveryFlags = []string{"restore-from", "restore-generation", "recovery-key
 // excludedFlags has the setting that must go when a flag is given.
 var excludedFlags = map[string]string{"root-key-file": "root-key-command", "root-key-command": "root-key-file", "restore-from": "join"}
 
-// serviceLine has the arguments of `ashlar service`.
+// Line has the arguments of `ashlar service`, with checked values and absolute paths.
+type Line struct {
+	Role    string
+	Flags   []Flag
+	Folders []string
+}
+
+// Flag is a flag of the role's command. Of several with one name, the last counts.
+type Flag struct {
+	Name, Value                 string
+	IsInherited, IsConfirmation bool
+}
+
+// serviceLine is a Line that is divided into the settings to store, and the flags for one start.
 type serviceLine struct {
 	role     string
 	settings serviceSettings
@@ -47,91 +57,37 @@ type serviceSetting struct {
 
 type serviceSettings []serviceSetting
 
-// parseServiceLine checks the arguments of a role's command.
-func parseServiceLine(role *cobra.Command, args []string) (serviceLine, error) {
-	l := serviceLine{role: role.Name(), once: map[string]string{}}
-	inherited, flags := role.InheritedFlags(), role.Flags()
-	err := flags.ParseAll(args, func(f *pflag.Flag, value string) error { return l.addFlag(f, value, inherited.Lookup(f.Name) != nil) })
-	switch {
-	case err != nil:
-		return l, protocol.Errorf(protocol.InvalidArgument, "%s", describe(err))
-	case flags.NArg() == 0:
-	case l.role != "server":
-		return l, protocol.Errorf(protocol.InvalidArgument, "`ashlar %s` takes only flags, not %s", l.role, protocol.Quote(flags.Arg(0)))
-	default:
-		if err := cmp.Or(refuseVerb(flags.Arg(0)), refuseAddresses(flags.Args())); err != nil {
-			return l, err
-		}
-		folders := makePathsAbsolute(flags.Args())
-		if strings.ContainsAny(strings.Join(folders, ""), " \t\r\n\"'\\") {
-			return l, protocol.Errorf(protocol.InvalidArgument, "the folders of a service must not contain spaces, quotes or backslashes; mount the disk at another path")
-		}
-		l.settings = append(l.settings, serviceSetting{name: disksVariable, value: strings.Join(folders, " ")})
+func newServiceLine(given Line) serviceLine {
+	l := serviceLine{role: given.Role, once: map[string]string{}}
+	for _, f := range given.Flags {
+		l.addFlag(f)
+	}
+	if len(given.Folders) > 0 {
+		l.settings = append(l.settings, serviceSetting{name: disksVariable, value: strings.Join(given.Folders, " ")})
 	}
 	for flag, other := range excludedFlags {
 		if cmp.Or(l.get(flag), l.once[flag]) != "" && l.get(other) == "" {
 			l.settings = append(l.settings, serviceSetting{name: l.variable(other), isRemoved: true})
 		}
 	}
-	return l, nil
+	return l
 }
 
-func (l *serviceLine) addFlag(f *pflag.Flag, value string, isInherited bool) error {
-	isConfirmation := config.IsConfirmation(f)
-	switch {
-	case f.Hidden || f.Name == "config" || isConfirmation && f.Value.Type() != "bool":
-		return protocol.Errorf(protocol.InvalidArgument, "--%s cannot be a setting of a service; run `ashlar %s` by hand for it", f.Name, l.role)
-	case f.Name == "dir" && l.role == "metaserver":
-		return protocol.Errorf(protocol.InvalidArgument, "the service keeps its state in /var/lib/ashlar-meta; leave out --dir, and mount a disk there if it has one")
-	}
-	if err := f.Value.Set(value); err != nil {
-		return protocol.Errorf(protocol.InvalidArgument, "--%s: %w", f.Name, config.ExplainBadValue(f, value, err))
-	}
-	given := value
-	list, isList := f.Value.(pflag.SliceValue)
-	if isList {
-		value = strings.Join(list.GetSlice(), ",")
-	}
-	if f.Value.Type() == "bool" {
-		value = f.Value.String()
-	}
-	switch kind, _ := pflag.UnquoteUsage(f); {
-	case !slices.Contains([]string{"file", "folder", "folders"}, kind):
-	case isList || kind == "folders":
-		value = strings.Join(makePathsAbsolute(strings.Split(value, ",")), ",")
-	default:
-		value = makePathsAbsolute([]string{value})[0]
-	}
-	if strings.ContainsAny(given+value, "\r\n") {
-		return protocol.Errorf(protocol.InvalidArgument, "--%s must not contain a line break", f.Name)
-	}
+func (l *serviceLine) addFlag(f Flag) {
 	name := l.variable(f.Name)
-	if isInherited {
+	if f.IsInherited {
 		name = config.EnvName(f.Name)
 	}
 	switch at := l.settings.find(name); {
-	case f.Name == "output" || f.Name == "no-progress": // They are meant for this command.
-	case isConfirmation:
-		l.confirmations = append(l.confirmations, "--"+f.Name+"="+value)
+	case f.IsConfirmation:
+		l.confirmations = append(l.confirmations, "--"+f.Name+"="+f.Value)
 	case slices.Contains(oneStartFlags, f.Name):
-		l.once[f.Name] = value
+		l.once[f.Name] = f.Value
 	case at < 0:
-		l.settings = append(l.settings, serviceSetting{name: name, value: value})
+		l.settings = append(l.settings, serviceSetting{name: name, value: f.Value})
 	default:
-		l.settings[at].value = value
+		l.settings[at].value = f.Value
 	}
-	return nil
-}
-
-// makePathsAbsolute is needed because a service has another working directory.
-func makePathsAbsolute(names []string) (paths []string) {
-	for _, name := range names {
-		if !slices.Contains([]string{"", "-", "none"}, name) {
-			name = absolute(name)
-		}
-		paths = append(paths, name)
-	}
-	return paths
 }
 
 func (l serviceLine) variable(flag string) string { return config.EnvName(l.role + "." + flag) }

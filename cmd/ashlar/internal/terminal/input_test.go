@@ -1,4 +1,4 @@
-package cmdutil
+package terminal
 
 import (
 	"context"

@@ -1,4 +1,7 @@
-package serve
+// Package service sets up a server as a systemd service, for `ashlar service`. [SetUp] starts the unit once with a
+// [Line], and stores that in the unit's settings file only if the server accepts it. Otherwise it brings the former
+// service back.
+package service
 
 import (
 	"cmp"
@@ -6,21 +9,18 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
-
-	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
 	"github.com/ashlar/ashlar/internal/disk/durablefile"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
@@ -30,69 +30,19 @@ import (
 // maxInvitationWait bounds the wait for the tokens of a new cluster.
 const maxInvitationWait = 15 * time.Second
 
-// serviceUsers has the user of each unit in deploy/systemd.
-var serviceUsers = map[string]string{"server": "ashlar", "metaserver": "ashlar-meta", "blockserver": "ashlar-block", "s3": "ashlar-s3"}
+// Users has the user of each unit in deploy/systemd.
+var Users = map[string]string{"server": "ashlar", "metaserver": "ashlar-meta", "blockserver": "ashlar-block", "s3": "ashlar-s3"}
 
-// ServiceCommand returns `ashlar service`.
-func ServiceCommand(a *app.App) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "service (server [DIR...] | metaserver | blockserver | s3) [FLAG...]",
-		Short: "Set up and start a server as a systemd service",
-		Long: "service takes the arguments of `ashlar server`, `metaserver`, `blockserver` or `s3`, and starts the unit\n" +
-			"ashlar-ROLE with them. When that serves, it stores them in /etc/ashlar/ROLE.env, where other settings stay,\n" +
-			"and enables the unit at boot. Run it as root, after installing the package.\n\n" +
-			"A line that changes nothing restarts nothing, unless the program was replaced. A restart is refused while\n" +
-			"`ashlar node may-stop` would say no for a reason that passes, such as another restart. If the server fails,\n" +
-			"service shows its log, and starts it as it was before.\n\n" +
-			"Flags for one start are not stored: --bootstrap, --token, --format, --old-root-key-file, and those of a\n" +
-			"restore or a recovery. The service's user gets the root key and the mounted disks.",
-		Example: "  ashlar service server /srv/disk1 /srv/disk2 --listen host1\n" +
-			"  ashlar service metaserver --listen 10.0.0.1 --require-keys --bootstrap\n" +
-			"  ashlar service blockserver --data /srv/ashlar/disk1/blocks --listen 10.0.0.4 --join 10.0.0.1:7430 --token ashlar-join.…\n" +
-			"  ashlar service s3 --cache 1GiB",
-		Args: cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if serviceUsers[args[0]] == "" {
-				return protocol.Errorf(protocol.InvalidArgument, "the role must be server, metaserver, blockserver or s3, not %s", protocol.Quote(args[0]))
-			}
-			role, _, err := cmd.Root().Find(args[:1])
-			if err != nil {
-				return err
-			}
-			if slices.Contains(args, "--help") || slices.Contains(args, "-h") {
-				return role.Help()
-			}
-			line, err := parseServiceLine(role, args[1:])
-			if err != nil {
-				return err
-			}
-			// The line that adds a machine has its token in this variable.
-			if token, _ := a.Env(line.variable("token")); token != "" && line.once["token"] == "" {
-				if err := line.addFlag(role.Flag("token"), token, false); err != nil {
-					return err
-				}
-			}
-			if err := a.CheckOutput(); err != nil {
-				return err
-			}
-			a.Screen.JSON = role.Flag("output").Value.String() == "json"
-			// The former service must come back also if the SSH session ends.
-			ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP)
-			defer stop()
-			s := &roleService{app: a, serviceLine: line, unit: systemdUnit("ashlar-" + line.role), user: serviceUsers[line.role]}
-			return s.setUp(ctx)
-		},
-	}
-	cmd.Flags().SetInterspersed(false)
-	return cmd
-}
+// KeyReader returns the recovery key that a value of --recovery-key-file stands for.
+type KeyReader func(ctx context.Context, file string) (string, error)
 
 // roleService is one run of `ashlar service`. The settings file changes only after the server has accepted the line.
 type roleService struct {
 	serviceLine
-	app  *app.App
-	unit systemdUnit
-	user string
+	app             *app.App
+	unit            systemdUnit
+	user            string
+	readRecoveryKey KeyReader
 
 	// stored is the text of the settings file, and execStart the unit's command line.
 	stored, execStart string
@@ -105,31 +55,33 @@ type roleService struct {
 	began time.Time
 }
 
-func (s *roleService) file() string { return settingsFolder + s.role + ".env" }
+func (s *roleService) file() string { return SettingsFolder + s.role + ".env" }
 
 func (s *roleService) home() string { return "/var/lib/" + s.user }
 
-func (s *roleService) setUp(ctx context.Context) error {
+// SetUp makes the unit of a role run with the line. It needs root.
+func SetUp(ctx context.Context, a *app.App, line Line, readKey KeyReader) (none Started, _ error) {
+	s := &roleService{app: a, serviceLine: newServiceLine(line), unit: systemdUnit("ashlar-" + line.Role), user: Users[line.Role], readRecoveryKey: readKey}
 	run, err := durable.OpenReal("/run")
 	if err != nil {
-		return protocol.Errorf(protocol.PreconditionFailed, "services need Linux with systemd: %w", err)
+		return none, protocol.Errorf(protocol.PreconditionFailed, "services need Linux with systemd: %w", err)
 	}
 	defer run.Close()
 	lock, err := run.Lock(string(s.unit) + ".lock")
 	switch {
 	case durable.IsLocked(err):
-		return protocol.Errorf(protocol.PreconditionFailed, "another `ashlar service %s` runs on this machine; wait until it has ended", s.role)
+		return none, protocol.Errorf(protocol.PreconditionFailed, "another `ashlar service %s` runs on this machine; wait until it has ended", s.role)
 	case err != nil:
-		return protocol.Errorf(protocol.PreconditionFailed, "%w; run this as root", err)
+		return none, protocol.Errorf(protocol.PreconditionFailed, "%w; run this as root", err)
 	}
 	defer lock.Close()
 	if err := s.inspect(ctx); err != nil {
-		return err
+		return none, err
 	}
 	defer s.removeTrialFiles()
 	dismiss, err := s.startCleaner(lock)
 	if err != nil {
-		return err
+		return none, err
 	}
 	defer dismiss()
 	if s.runsAsAsked(ctx) {
@@ -143,14 +95,14 @@ func (s *roleService) setUp(ctx context.Context) error {
 	// Without a leader, a server waits whatever its settings are. It needs the new ones when the others come.
 	keepsWaiting := errors.Is(err, errServiceWaits) && !s.formerFacts.IsFromLeader() && (s.isKnown || s.get("peers") != "")
 	if err != nil && !keepsWaiting {
-		return s.undo(context.WithoutCancel(ctx), err)
+		return none, s.undo(context.WithoutCancel(ctx), err)
 	}
 	if err := s.keep(context.WithoutCancel(ctx)); err != nil {
-		return app.WithHint(err, "the server runs with this line, but its next start may not; remove the cause, and run the line again")
+		return none, app.WithHint(err, "the server runs with this line, but its next start may not; remove the cause, and run the line again")
 	}
 	if keepsWaiting {
 		waits := protocol.Errorf(protocol.Unavailable, "%s has its settings, starts at boot, and keeps trying, but %w", s.unit, err)
-		return app.WithHint(waits, "`ashlar doctor` on this machine names the next step")
+		return none, app.WithHint(waits, "`ashlar doctor` on this machine names the next step")
 	}
 	return s.report(ctx)
 }
@@ -347,58 +299,51 @@ func (s *roleService) forgetFailedStart(ctx context.Context) {
 	}
 }
 
-// serviceStarted is the JSON output of `ashlar service`.
-type serviceStarted struct {
+// Started is the JSON output of `ashlar service`.
+type Started struct {
 	Unit     string `json:"unit"`
 	Settings string `json:"settings"`
 	// Restarted is false if the server ran as asked already.
 	Restarted bool `json:"restarted"`
-	// Invitation has the lines that add the other servers to a new cluster.
-	Invitation string `json:"invitation,omitempty"`
+	// Invitation has the lines that add the other servers to a new cluster. The caller words them from Offer.
+	Invitation string           `json:"invitation,omitempty"`
+	Offer      *role.Invitation `json:"-"`
 }
 
-func (s *roleService) report(ctx context.Context) error {
-	started := serviceStarted{Unit: string(s.unit), Settings: s.file(), Restarted: !s.began.IsZero()}
+func (s *roleService) report(ctx context.Context) (Started, error) {
+	started := Started{Unit: string(s.unit), Settings: s.file(), Restarted: !s.began.IsZero()}
 	if started.Restarted && s.isRotating() {
 		if said := s.readRotation(ctx); !said.isComplete {
-			return protocol.Errorf(protocol.PreconditionFailed, "%s serves, but its root key is not rotated: %s",
+			return started, protocol.Errorf(protocol.PreconditionFailed, "%s serves, but its root key is not rotated: %s",
 				s.unit, cmp.Or(said.line, "the journal does not confirm it, so keep the old key"))
 		}
 	}
 	// Only a running metaserver can end this state, so the line is not undone.
 	if why := s.facts.Status.GetNotServing(); why != "" {
-		return protocol.Errorf(protocol.Unavailable, "%s runs with its settings, but its cluster does not serve: %s", s.unit, why)
+		return started, protocol.Errorf(protocol.Unavailable, "%s runs with its settings, but its cluster does not serve: %s", s.unit, why)
 	}
 	isBootstrap := s.once["bootstrap"] == "true"
 	getsNewCA := s.role == "metaserver" && s.once["restore-from"] != "" && s.once["recovery-key-file"] == ""
 	if started.Restarted && (isBootstrap || getsNewCA) {
-		started.Invitation = s.awaitInvitation(ctx)
+		started.Offer = s.awaitInvitation(ctx)
 	}
-	if isBootstrap && started.Invitation == "" {
+	if isBootstrap && started.Offer == nil {
 		s.app.Screen.Notef("ashlar: warning: the metaserver has printed no join tokens; its cluster is not new, or has no CA. `ashlar token create` makes them")
 	}
-	if s.app.Screen.JSON {
-		return s.app.Screen.PrintJSON(started)
-	}
-	serves := "serves"
-	if !started.Restarted {
-		serves = "serves as asked already"
-	}
-	s.app.Screen.Printf("%s %s, and starts at boot. Its settings are in %s.\n%s", s.unit, serves, s.file(), started.Invitation)
-	return nil
+	return started, nil
 }
 
-// awaitInvitation returns the lines that set up the other services of a new cluster, or "".
-func (s *roleService) awaitInvitation(ctx context.Context) string {
+// awaitInvitation returns what the metaserver of a new cluster offers to the other servers, or nil.
+func (s *roleService) awaitInvitation(ctx context.Context) *role.Invitation {
 	ctx, cancel := context.WithTimeout(ctx, maxInvitationWait)
 	defer cancel()
 	for {
-		var made *invitation
-		if s.read(ctx, pathInvitation, &made) == nil && made != nil {
-			return made.describe(asServices)
+		var made *role.Invitation
+		if s.read(ctx, role.PathInvitation, &made) == nil && made != nil {
+			return made
 		}
 		if !sleep.For(ctx, pollServiceEvery) {
-			return ""
+			return nil
 		}
 	}
 }

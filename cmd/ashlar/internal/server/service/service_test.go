@@ -1,9 +1,7 @@
-package serve
+package service
 
 import (
-	"bytes"
 	"errors"
-	"io"
 	"log/slog"
 	"os"
 	"os/exec"
@@ -15,42 +13,35 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spf13/cobra"
-
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/security/atrest"
-	"github.com/ashlar/ashlar/protocol"
 )
 
-func parseService(line ...string) (serviceLine, error) {
-	a := app.New(app.Config{Out: &bytes.Buffer{}, Err: io.Discard, Env: func(string) (string, bool) { return "", false }})
-	root := &cobra.Command{Use: "ashlar"}
-	a.BindFlags(root)
-	server, _ := ServerCommands(a)
-	root.AddCommand(server, MetaserverCommand(a), BlockserverCommand(a))
-	role, _, err := root.Find(line[:1])
-	if err != nil {
-		return serviceLine{}, err
-	}
-	return parseServiceLine(role, line[1:])
-}
-
-func mustParseService(t *testing.T, line ...string) serviceLine {
+// makeLine takes flags in the form NAME=VALUE.
+func makeLine(t *testing.T, role string, flags ...string) serviceLine {
 	t.Helper()
 	if runtime.GOOS == "windows" {
 		t.Skip("services have the paths of Unix")
 	}
-	l, err := parseService(line...)
-	if err != nil {
-		t.Fatal(err)
+	given := Line{Role: role}
+	for _, flag := range flags {
+		name, value, _ := strings.Cut(flag, "=")
+		given.Flags = append(given.Flags, Flag{Name: name, Value: value, IsInherited: name == "log-level", IsConfirmation: name == "format"})
 	}
-	return l
+	return newServiceLine(given)
+}
+
+func TestServiceListsAllItsFolders(t *testing.T) {
+	l := newServiceLine(Line{Role: "server", Flags: []Flag{{Name: "metadata-dir", Value: "/ssd"}}, Folders: []string{"/a=1TB", "/b"}})
+	folders, err := l.listFolders(parseSettings(l.settings.applyTo("")))
+	if err != nil || !slices.Equal(folders, []string{"/ssd", "/a", "/b"}) {
+		t.Errorf("%v, %v", folders, err)
+	}
 }
 
 func TestServiceSettings(t *testing.T) {
-	l := mustParseService(t, "blockserver", "--data", "/a", "--data=/b", "--zone", "old", "--zone", `"rack" $1`, "--log-level", "debug",
-		"--token", "secret", "--format", "--old-root-key-file", "/old.key", "--root-key-file", "/new.key", "-o", "json")
+	l := makeLine(t, "blockserver", "data=/a", "data=/a,/b", "zone=old", `zone="rack" $1`, "log-level=debug",
+		"token=secret", "format=true", "old-root-key-file=/old.key", "root-key-file=/new.key")
 	const (
 		kept   = "# A comment.\n#ASHLAR_BLOCKSERVER_DATA=/example\n"
 		before = "\uFEFF" + kept + " ASHLAR_BLOCKSERVER_DATA=/old\r\nASHLAR_BLOCKSERVER_TOKEN=old\nASHLAR_OUTPUT=json\n" +
@@ -71,20 +62,9 @@ func TestServiceSettings(t *testing.T) {
 	}
 }
 
-func TestServiceStoresAbsolutePaths(t *testing.T) {
-	l := mustParseService(t, "server", "a=1TB", "b", "--metadata-dir", "ssd", "--root-key-file", "key", "--restore-from", "found", "--recovery-key-file", "-")
-	folders, err := l.listFolders(parseSettings(l.settings.applyTo("")))
-	if err != nil || !slices.Equal(folders, []string{absolute("ssd"), absolute("a"), absolute("b")}) {
-		t.Errorf("%v, %v", folders, err)
-	}
-	if l.get("root-key-file") != absolute("key") || l.once["restore-from"] != absolute("found") || l.once["recovery-key-file"] != "-" {
-		t.Errorf("%+v", l)
-	}
-}
-
 func TestAStoredBootstrapDoesNotOverruleAToken(t *testing.T) {
-	for line, want := range map[string]string{"metaserver": "true", "metaserver --join host1 --token t": ""} {
-		l := mustParseService(t, strings.Fields(line)...)
+	for line, want := range map[string]string{"": "true", "join=host1 token=t": ""} {
+		l := makeLine(t, "metaserver", strings.Fields(line)...)
 		l.adoptOneStartSettings("ASHLAR_METASERVER_BOOTSTRAP=true\n", false)
 		if l.once["bootstrap"] != want {
 			t.Errorf("%s: %v", line, l.once)
@@ -93,7 +73,7 @@ func TestAStoredBootstrapDoesNotOverruleAToken(t *testing.T) {
 }
 
 func TestServiceComparesTheRunningSettings(t *testing.T) {
-	s := roleService{serviceLine: mustParseService(t, "blockserver", "--zone", "a"), stored: "ASHLAR_LOG_LEVEL=warn\n"}
+	s := roleService{serviceLine: makeLine(t, "blockserver", "zone=a"), stored: "ASHLAR_LOG_LEVEL=warn\n"}
 	s.former.environment = "ASHLAR_BLOCKSERVER_ROOT_KEY_FILE=/run/credentials/key"
 	const same = "ASHLAR_BLOCKSERVER_ZONE=a ASHLAR_LOG_LEVEL=warn"
 	for environ, want := range map[string]bool{
@@ -110,7 +90,7 @@ func TestServiceComparesTheRunningSettings(t *testing.T) {
 
 func TestASecondRotationWithTheSameNamesIsAnotherLine(t *testing.T) {
 	old := filepath.Join(t.TempDir(), "old.key")
-	l := mustParseService(t, "blockserver", "--old-root-key-file", old)
+	l := makeLine(t, "blockserver", "old-root-key-file="+old)
 	digests := map[string]bool{}
 	for _, day := range []int{1, 1, 2} {
 		made := time.Date(2026, 1, day, 0, 0, 0, 0, time.UTC)
@@ -119,7 +99,7 @@ func TestASecondRotationWithTheSameNamesIsAnotherLine(t *testing.T) {
 		}
 		digests[l.digest()] = true
 	}
-	if len(digests) != 2 || mustParseService(t, "blockserver", "--token", "t").digest() != "" {
+	if len(digests) != 2 || makeLine(t, "blockserver", "token=t").digest() != "" {
 		t.Error(digests)
 	}
 }
@@ -128,24 +108,6 @@ func TestServiceLeavesOutTheStepsOfAFailedLine(t *testing.T) {
 	const log = "msg=waits next=\"ashlar service s3\"\nashlar: why\n        `ashlar doctor` finds:\nCRITICAL what\n  -> step\nFailed to start."
 	if got := stepsInLog.ReplaceAllString(log, ""); got != "msg=waits\nashlar: why" {
 		t.Errorf("%q", got)
-	}
-}
-
-func TestServiceRefusesFlags(t *testing.T) {
-	for line, says := range map[string]string{
-		"metaserver --listen-first 1s":         "by hand",
-		"server status":                        "no command",
-		"server a\tb":                          "spaces",
-		"metaserver --dir meta":                "/var/lib/ashlar-meta",
-		"metaserver --quorum many":             "--quorum",
-		"metaserver --lisen host1":             "--lisen",
-		"metaserver host1":                     "only flags",
-		"blockserver --zone a\nASHLAR_USE_KEY": "line break",
-	} {
-		_, err := parseService(strings.Split(line, " ")...)
-		if protocol.KindOf(err) != protocol.InvalidArgument || !strings.Contains(err.Error(), says) {
-			t.Errorf("%q: %v", line, err)
-		}
 	}
 }
 
@@ -193,15 +155,9 @@ func needLinux(t *testing.T) {
 	}
 }
 
-func TestAFileNameMayHaveAComma(t *testing.T) {
-	if l := mustParseService(t, "blockserver", "--root-key-file", "/etc/a,b.key"); l.get("root-key-file") != "/etc/a,b.key" {
-		t.Errorf("%+v", l)
-	}
-}
-
 func TestAServerThatServesRepeatsNoStoredRestore(t *testing.T) {
 	for isServing, want := range map[bool]string{true: "", false: "/gone"} {
-		l := mustParseService(t, "metaserver")
+		l := makeLine(t, "metaserver")
 		l.adoptOneStartSettings("ASHLAR_METASERVER_RESTORE_FROM=/gone\n", isServing)
 		if l.once["restore-from"] != want {
 			t.Errorf("serving %v: %v", isServing, l.once)
@@ -212,8 +168,8 @@ func TestAServerThatServesRepeatsNoStoredRestore(t *testing.T) {
 func TestServiceRefusesWhatItsUnitOverrules(t *testing.T) {
 	unit := &advice.Unit{Name: "ashlar-blockserver.service", EnvironmentFile: filepath.Join(t.TempDir(), "site.env")}
 	writeFileAndFolder(t, unit.EnvironmentFile, "ASHLAR_BLOCKSERVER_ZONE=a\n")
-	for flag, isRefused := range map[string]bool{"--zone=a": false, "--zone=b": true, "--root-key-command=vault": true, "--root-key-file=/new": false} {
-		s := roleService{serviceLine: mustParseService(t, "blockserver", flag)}
+	for flag, isRefused := range map[string]bool{"zone=a": false, "zone=b": true, "root-key-command=vault": true, "root-key-file=/new": false} {
+		s := roleService{serviceLine: makeLine(t, "blockserver", flag)}
 		s.former.environment = "ASHLAR_BLOCKSERVER_ROOT_KEY_FILE=/run/credentials/key"
 		if err := s.refuseUnitVariables(unit); (err != nil) != isRefused {
 			t.Errorf("%s: %v", flag, err)
@@ -239,7 +195,7 @@ func TestTheResultOfARotationIsFound(t *testing.T) {
 			t.Errorf("%+v is not %+v", got, want)
 		}
 	}
-	s := roleService{serviceLine: mustParseService(t, "blockserver", "--old-root-key-file", "/old"), stored: "ASHLAR_LOG_LEVEL=error\n"}
+	s := roleService{serviceLine: makeLine(t, "blockserver", "old-root-key-file=/old"), stored: "ASHLAR_LOG_LEVEL=error\n"}
 	if !s.hasSettings(parseSettings(s.listRotationSettings().applyTo(s.stored))) || s.hasSettings(parseSettings(s.stored)) {
 		t.Error("the rotation runs at a log level that hides its result")
 	}

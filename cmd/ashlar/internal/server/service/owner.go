@@ -1,4 +1,4 @@
-package serve
+package service
 
 import (
 	"context"
@@ -20,11 +20,11 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// disksFolder is where ashlar-blockserver.service may write.
-const disksFolder = "/srv/ashlar/"
+// DisksFolder is where ashlar-blockserver.service may write.
+const DisksFolder = "/srv/ashlar/"
 
 // diskParents has the folders below which each unit may write.
-var diskParents = map[string][]string{"blockserver": {disksFolder}, "server": {"/srv", "/mnt", "/data"}}
+var diskParents = map[string][]string{"blockserver": {DisksFolder}, "server": {"/srv", "/mnt", "/data"}}
 
 func (s *roleService) lookUpOwner() (disks.Owner, error) {
 	u, err := user.Lookup(s.user)
@@ -56,14 +56,14 @@ func (s *roleService) giveRootKey(ctx context.Context) error {
 	if _, err := atrest.ReadRootKey(file); err != nil {
 		return protocol.Errorf(protocol.InvalidArgument, "%s. For a new server, make one: `%s`", describe(err), advice.Join("ashlar", "root-key", "new", file))
 	}
-	for role := range serviceUsers {
-		other, _ := os.ReadFile(settingsFolder + role + ".env") // that role need not be installed
+	for role := range Users {
+		other, _ := os.ReadFile(SettingsFolder + role + ".env") // that role need not be installed
 		if role != s.role && isSameFile(parseSettings(string(other))[serviceLine{role: role}.variable("root-key-file")], file) {
 			return protocol.Errorf(protocol.PreconditionFailed, "%s is the root key of ashlar-%s, which runs as another user; name a copy of it, or another key", file, role)
 		}
 	}
 	if !s.may(ctx, "-x", filepath.Dir(file)) {
-		return protocol.Errorf(protocol.PreconditionFailed, "%s cannot reach %s; move the key to %s, and name it there", s.user, file, settingsFolder)
+		return protocol.Errorf(protocol.PreconditionFailed, "%s cannot reach %s; move the key to %s, and name it there", s.user, file, SettingsFolder)
 	}
 	_, err := runProgram(ctx, "chown", "-h", s.user, file)
 	return err
@@ -260,12 +260,12 @@ func findDisk(dir, parent string) string {
 	return dir
 }
 
-// refuseFolder offers to give only a folder directly in disksFolder to the service's user. Any other may be one of the
+// refuseFolder offers to give only a folder directly in DisksFolder to the service's user. Any other may be one of the
 // system, such as /var/lib.
 func refuseFolder(dir, user string) error {
-	next := "mount the disk there, and name a new folder on it, such as " + disksFolder + "disk1/blocks"
-	if filepath.Dir(dir) == filepath.Clean(disksFolder) {
+	next := "mount the disk there, and name a new folder on it, such as " + DisksFolder + "disk1/blocks"
+	if filepath.Dir(dir) == filepath.Clean(DisksFolder) {
 		next = "mount the disk, or if this folder needs none, run `" + advice.Join("install", "-d", "-o", user, dir) + "`"
 	}
-	return protocol.Errorf(protocol.PreconditionFailed, "%s is not a disk that is mounted below %s, and %s cannot write to it; %s", dir, disksFolder, user, next)
+	return protocol.Errorf(protocol.PreconditionFailed, "%s is not a disk that is mounted below %s, and %s cannot write to it; %s", dir, DisksFolder, user, next)
 }

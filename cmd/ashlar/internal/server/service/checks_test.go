@@ -1,4 +1,4 @@
-package serve
+package service
 
 import (
 	"net/http"
@@ -25,12 +25,12 @@ func TestServiceFailsIfItsJoinLeadsToAnotherCluster(t *testing.T) {
 		line []string
 		want protocol.Kind
 	}{
-		{[]string{"blockserver", "--join", other}, protocol.WrongCluster},
-		{[]string{"server", "--join", other}, protocol.WrongCluster},
-		{[]string{"blockserver", "--join", other, "--join", own}, 0},
-		{[]string{"blockserver", "--zone", "a"}, 0},
+		{[]string{"blockserver", "join=" + other}, protocol.WrongCluster},
+		{[]string{"server", "join=" + other}, protocol.WrongCluster},
+		{[]string{"blockserver", "join=" + other, "join=" + own}, 0},
+		{[]string{"blockserver", "zone=a"}, 0},
 	} {
-		s := &roleService{serviceLine: mustParseService(t, c.line...), stored: "ASHLAR_BLOCKSERVER_JOIN=" + other}
+		s := &roleService{serviceLine: makeLine(t, c.line[0], c.line[1:]...), stored: "ASHLAR_BLOCKSERVER_JOIN=" + other}
 		s.facts.Status = &pb.ClusterStatus{Cluster: cluster[:]}
 		if err := s.checkJoin(t.Context()); protocol.KindOf(err) != c.want {
 			t.Errorf("%s: %v", c.line, err)
