@@ -38,7 +38,7 @@ var rooms = []room{
 	{program + "cli/serve", inCLI("blockserver/...", "metaserver/...", "cmd/backup", program+"console/...", program+"miniomode", program+"movein",
 		program+"movestatus", program+"server/...")},
 	{program + "cli/object", inCLI()},
-	{program + "cli/bucket", inCLI(program+"estimate", program+"spell", program+"export/...", program+"foldersize", program+"minioimport", program+"miniomode", program+"movein",
+	{program + "cli/bucket", inCLI(program+"bucketsetting/website", program+"estimate", program+"spell", program+"export/...", program+"foldersize", program+"minioimport", program+"miniomode", program+"movein",
 		program+"replicate", program+"server", program+"server/disks")},
 	{program + "cli/access", inCLI("metaserver/...", program+"identitysetting", program+"server/...")},
 	{program + "cli/cluster", inCLI(

@@ -1,4 +1,6 @@
-package bucket
+// Package website deploys the static website of a bucket. A deployment is a snapshot that `ashlar website publish` has
+// taken. Its name distinguishes it from other snapshots.
+package website
 
 import (
 	"context"
@@ -9,47 +11,41 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// A deployment is a snapshot that `ashlar website publish` has taken. Its name distinguishes it from other snapshots.
-
 const (
-	deploymentPrefix = "site-auto"
+	// DeploymentPrefix begins the name of each deployment.
+	DeploymentPrefix = "site-auto"
 	// maxDeploymentsPerSecond is how many snapshot names with the same timestamp are tried to find an unused one.
 	maxDeploymentsPerSecond = 20
 )
 
-var deploymentName = regexp.MustCompile(`^` + deploymentPrefix + `-\d{8}T\d{6}Z(-\d+)?$`)
+var deploymentName = regexp.MustCompile(`^` + DeploymentPrefix + `-\d{8}T\d{6}Z(-\d+)?$`)
 
-// deployWebsite takes a snapshot, publishes it, and deletes expired deployments.
-func deployWebsite(ctx context.Context, a *app.App, c *client.Client, bucket string) error {
+// Deploy takes a snapshot, and publishes it. It returns the deployments that have expired with that.
+func Deploy(ctx context.Context, c *client.Client, bucket string) (b client.Bucket, expired []client.Snapshot, err error) {
 	before, err := c.Past(ctx, bucket)
 	if err != nil {
-		return err
+		return b, nil, err
 	}
-	name, err := takeDeployment(ctx, a, c, bucket)
+	name, err := takeDeployment(ctx, c, bucket)
 	if err != nil {
-		return err
+		return b, nil, err
 	}
-	b, err := c.SetBucket(ctx, bucket, client.BucketChange{WebsiteSnapshot: &name})
+	b, err = c.SetBucket(ctx, bucket, client.BucketChange{WebsiteSnapshot: &name})
 	if err != nil {
 		// If the snapshot was published despite the error, the metaservers refuse to delete it.
 		if _, kept := c.DeleteSnapshot(ctx, bucket, name); kept != nil {
-			return fmt.Errorf("the snapshot %s was taken, but publishing it failed: %w", name, err)
+			return b, nil, fmt.Errorf("the snapshot %s was taken, but publishing it failed: %w", name, err)
 		}
-		return err
+		return b, nil, err
 	}
-	if err := printSwitch(ctx, a, c, b); err != nil {
-		return err
-	}
-	deleteDeployments(ctx, a, c, bucket, findExpiredDeployments(before.Snapshots))
-	return nil
+	return b, findExpiredDeployments(before.Snapshots), nil
 }
 
-func takeDeployment(ctx context.Context, a *app.App, c *client.Client, bucket string) (name string, err error) {
-	dated := protocol.DatedSnapshotName(deploymentPrefix, time.Now())
+func takeDeployment(ctx context.Context, c *client.Client, bucket string) (name string, err error) {
+	dated := protocol.DatedSnapshotName(DeploymentPrefix, time.Now())
 	name = dated
 	for n := 2; ; n++ {
 		if _, err = c.CreateSnapshot(ctx, bucket, name); !errors.Is(err, client.ErrPreconditionFailed) ||
@@ -70,16 +66,16 @@ func findExpiredDeployments(snapshots []client.Snapshot) []client.Snapshot {
 	return slices.DeleteFunc(old, func(s client.Snapshot) bool { return s.IsWebsite })
 }
 
-// deleteDeployments deletes expired website snapshots. A failure is only a warning, because the new site is already
+// DeleteDeployments deletes expired website snapshots. A failure is only a warning, because the new site is already
 // being served.
-func deleteDeployments(ctx context.Context, a *app.App, c *client.Client, bucket string, expired []client.Snapshot) {
+func DeleteDeployments(ctx context.Context, c *client.Client, bucket string, expired []client.Snapshot, notef func(string, ...any)) {
 	for _, s := range expired {
 		switch _, err := c.DeleteSnapshot(ctx, bucket, s.Name); {
 		case err == nil:
-			a.Screen.Notef("ashlar: deleted the old snapshot %s", s.Name)
+			notef("ashlar: deleted the old snapshot %s", s.Name)
 		case errors.Is(err, client.ErrNotFound), errors.Is(err, client.ErrPreconditionFailed): // gone, or in use
 		default:
-			a.Screen.Notef("ashlar: warning: old snapshots stay until a key with the verb purge publishes, or runs `ashlar snapshot rm %s %s`: %v",
+			notef("ashlar: warning: old snapshots stay until a key with the verb purge publishes, or runs `ashlar snapshot rm %s %s`: %v",
 				bucket, s.Name, err)
 			return
 		}
