@@ -43,9 +43,9 @@ var rooms = []room{
 	{program + "cli/access", inCLI("metaserver/...", program+"identitysetting", program+"server/...")},
 	{program + "cli/cluster", inCLI(
 		"blockserver/...", "metaserver/...", "cmd/backup", "cmd/inventory",
-		program+"bench", program+"blockmap", program+"encryptcluster", program+"drill", program+"giveup", program+"heal", program+"lossreport",
+		program+"bench", program+"blockmap", program+"encryptcluster", program+"drill", program+"giveup", program+"heal",
 		program+"server/control", program+"server/diagnosis", program+"server/monitor",
-		program+"server/disks", program+"server/ports", program+"server/repair", program+"server/role",
+		program+"server/disks", program+"server/ports", program+"server/rebuild", program+"server/repair", program+"server/role",
 	)},
 	{program + "cli", withSDK(program+"app", program+"cli/...", program+"config", program+"spell")},
 	{program + "manual", withSDK(program+"app", program+"cli")},
@@ -98,6 +98,10 @@ var rooms = []room{
 		program + "server/service",
 		withSDK("blockserver/durable", program+"app", program+"config", program+"terminal", program+"server/control", program+"server/diagnosis",
 			program+"server/disks", program+"server/monitor", program+"server/ports", program+"server/role"),
+	},
+	{
+		program + "server/rebuild",
+		withSDK("metaserver/replica/sealed", "cmd/backup", "cmd/inventory", program+"app", program+"lossreport", program+"server/disks", program+"server/ports"),
 	},
 	{program + "server/ports", []string{"protocol"}},
 	{program + "server/aside", nil},

@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"context"
+	"encoding/hex"
 	"errors"
 	"io"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/internal/disk/durablefile"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"
 	"github.com/ashlar/ashlar/protocol"
@@ -186,4 +188,22 @@ func publishBackup(from, to string) error {
 		return protocol.Errorf(protocol.Disk, "backup: %w", err)
 	}
 	return nil
+}
+
+func addPlainFlag(cmd *cobra.Command, plain *bool) {
+	cmd.Flags().BoolVar(plain, "plain", false, "do not encrypt the file, although the cluster is encrypted")
+}
+
+// keyOfBackup returns the public half of the recovery key for which the file is encrypted, or nil for a plain file.
+func keyOfBackup(leader admin.Hello, plain bool) ([]byte, error) {
+	switch {
+	case plain || !leader.Encrypted:
+		return nil, nil
+	case leader.FeatureLevel == 0:
+		return nil, protocol.Errorf(protocol.Unavailable, "the leader cannot tell at present whether the cluster is encrypted; run the command again")
+	case leader.RecoveryPublicKey == "":
+		return nil, protocol.Errorf(protocol.PreconditionFailed,
+			"the cluster is encrypted, but has no recovery key to encrypt the file for; run `ashlar cluster recovery-key` first, or add --plain")
+	}
+	return hex.DecodeString(leader.RecoveryPublicKey)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/drill"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/rebuild"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/inventory"
 	"github.com/ashlar/ashlar/internal/security/atrest"
@@ -28,7 +29,7 @@ type drillFlags struct {
 	cfg     drill.Config
 	keyFile string
 	// named holds the blockservers to read from, if the operator lists them explicitly.
-	named rebuild
+	named rebuild.Config
 }
 
 func clusterDrillCommand(a *app.App) *cobra.Command {
@@ -63,8 +64,8 @@ func clusterDrillCommand(a *app.App) *cobra.Command {
 	cmdutil.BindRetry(cmd, a)
 	cmdutil.BindScratch(cmd, a, &d.cfg.Scratch)
 	cmdutil.BindScratchAlias(cmd, &d.cfg.Scratch)
-	f.StringSliceVar(&d.named.servers, "blockservers", nil, "`addresses` of blockservers, or hosts of machines; then no metaserver is asked")
-	f.IntVar(&d.named.basePort, "base-port", ports.DefaultBase, "first `port` of those machines, as for ashlar server")
+	f.StringSliceVar(&d.named.Servers, "blockservers", nil, "`addresses` of blockservers, or hosts of machines; then no metaserver is asked")
+	f.IntVar(&d.named.BasePort, "base-port", ports.DefaultBase, "first `port` of those machines, as for ashlar server")
 	cmd.MarkFlagsMutuallyExclusive("sample", "all")
 	return cmd
 }
@@ -85,8 +86,8 @@ func (d *drillFlags) run(ctx context.Context, a *app.App) (err error) {
 		}
 		cfg.Key = &key
 	}
-	if len(d.named.servers) > 0 {
-		cfg.Sources, err = d.named.openSources(ctx, a, atrest.Keys{})
+	if len(d.named.Servers) > 0 {
+		cfg.Sources, err = d.named.OpenSources(ctx, a, atrest.Keys{})
 	} else if cfg.Live, err = a.OpenClient(ctx); err == nil {
 		defer cfg.Live.Close()
 		cfg.Sources, err = openRespondingNodes(ctx, a, cfg.Live)

@@ -1,45 +1,38 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"net"
-	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/lossreport"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
-	"github.com/ashlar/ashlar/cmd/backup"
-	"github.com/ashlar/ashlar/cmd/inventory"
-	"github.com/ashlar/ashlar/internal/security/atrest"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/rebuild"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/repair"
+	"github.com/ashlar/ashlar/internal/disk/hung"
+	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/text"
-	"github.com/ashlar/ashlar/metaserver/replica/sealed"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/trust"
 )
 
-// rebuild has the flags of `ashlar rebuild`.
-type rebuild struct {
-	folders, servers      []string
-	generation            uint32
-	basePort              int
-	keys                  cmdutil.KeyFlags
-	plain, withoutSecrets bool
-	acceptLoss            bool
+// rebuildFlags has the flags of `ashlar rebuild`.
+type rebuildFlags struct {
+	rebuild.Config
+	keys       cmdutil.KeyFlags
+	acceptLoss bool
 }
 
 // RebuildCommand makes `ashlar rebuild`.
 func RebuildCommand(a *app.App) *cobra.Command {
-	r := rebuild{}
+	r := rebuildFlags{}
 	cmd := &cobra.Command{
 		Use:   "rebuild [FILE] (--data FOLDER... | --blockservers ADDRESSES)",
 		Short: "Recover metadata that is damaged, rolled back or lost",
@@ -74,219 +67,41 @@ func RebuildCommand(a *app.App) *cobra.Command {
 			return r.run(cmd.Context(), a, args[0])
 		},
 	}
-	cmd.Flags().StringSliceVar(&r.servers, "blockservers", nil, "`addresses` of blockservers that run, or hosts of machines")
-	cmd.Flags().IntVar(&r.basePort, "base-port", ports.DefaultBase, "first `port` of the machines, as for ashlar server")
-	cmd.Flags().StringArrayVar(&r.folders, "data", nil, "`folder` of a server that does not run; may be repeated")
-	cmd.Flags().Uint32Var(&r.generation, "of-generation", 0, "take the newest backup of the generation with this `number`, to undo a restore")
+	cmd.Flags().StringSliceVar(&r.Servers, "blockservers", nil, "`addresses` of blockservers that run, or hosts of machines")
+	cmd.Flags().IntVar(&r.BasePort, "base-port", ports.DefaultBase, "first `port` of the machines, as for ashlar server")
+	cmd.Flags().StringArrayVar(&r.Folders, "data", nil, "`folder` of a server that does not run; may be repeated")
+	cmd.Flags().Uint32Var(&r.Generation, "of-generation", 0, "take the newest backup of the generation with this `number`, to undo a restore")
 	cmd.Flags().BoolVar(&r.acceptLoss, "accept-loss", false, "repair the folders even if the newest metadata in them may lack changes")
 	r.keys.Add(cmd)
-	addPlainFlag(cmd, &r.plain)
-	cmd.Flags().BoolVar(&r.withoutSecrets, "without-secrets", false,
+	addPlainFlag(cmd, &r.IsPlain)
+	cmd.Flags().BoolVar(&r.WithoutSecrets, "without-secrets", false,
 		"leave out the secrets, because their recovery key is lost; the restore then makes a new CA")
 	return cmd
 }
 
-func (r *rebuild) run(ctx context.Context, a *app.App, file string) (err error) {
-	if len(r.servers)+len(r.folders) == 0 {
+func (r *rebuildFlags) run(ctx context.Context, a *app.App, file string) (err error) {
+	if len(r.Servers)+len(r.Folders) == 0 {
 		return protocol.Errorf(protocol.InvalidArgument,
 			"name the blockservers that are left: --blockservers ADDRESSES, or --data FOLDER for each folder of one that does not run")
 	}
-	if r.folders, err = disks.ExpandFolders(r.folders...); err != nil {
+	if r.Folders, err = disks.ExpandFolders(r.Folders...); err != nil {
 		return err
 	}
 	keys, err := r.keys.Load(ctx, a)
 	if err != nil {
 		return err
 	}
-	defer r.giveFoldersBack(a)
-	sources, err := r.openSources(ctx, a, keys)
-	if err != nil {
+	out, err := r.ToFile(ctx, a, file, keys)
+	switch {
+	case out == nil:
 		return err
+	case a.Screen.JSON:
+		return errors.Join(a.Screen.PrintJSON(out), err)
 	}
-	defer func() {
-		for _, s := range sources {
-			err = errors.Join(err, s.Close())
-		}
-	}()
-	search, err := backup.FindDespiteFailures(ctx, sources, a.Screen.Notef)
-	if err != nil {
-		return err
-	}
-	found, usable := search.Manifests, search.Usable
-	wanted := slices.DeleteFunc(slices.Clone(found), func(m protocol.Manifest) bool {
-		return r.generation != 0 && m.Version.Generation != r.generation
-	})
-	if len(wanted) == 0 && len(found) > 0 {
-		return protocol.Errorf(protocol.NotFound,
-			"these blockservers have no backup of generation %d, only versions from %s to %s; change --of-generation, or leave it out",
-			r.generation, found[len(found)-1].Version, found[0].Version)
-	}
-	fetched, taken, err := fetchNewestBackup(ctx, a, usable, wanted, file)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, fetched.Close()) }()
-	if r.withoutSecrets {
-		fetched.DropSecrets()
-	}
-	noteUnopenedSecrets(a, fetched.Checked().Secrets, keys)
-	public, err := keyOfRebuilt(fetched, keys, r.plain)
-	if err != nil {
-		return err
-	}
-	if err := fetched.Save(file, public); err != nil {
-		return err
-	}
-	out := rebuildResult{
-		File: file, Cluster: taken.Cluster.String(), Made: taken.Time,
-		Generation: nextGeneration(found[0], sources), Report: file + ".report",
-		ManifestErrors: search.Failures,
-	}
-	if public != nil {
-		out.EncryptedFor = sealed.NameOf(public)
-	}
-	if out.Loss, err = writeLossReport(ctx, out.Report, fetched, search); err != nil {
-		return err
-	}
-	if a.Screen.JSON {
-		return a.Screen.PrintJSON(out)
-	}
-	return printRebuilt(a, out, countDistinctNodes(usable))
+	return errors.Join(printRebuilt(a, out), err)
 }
 
-// countDistinctNodes counts a node once even if its host has two names, so that the duplicate cannot mask a missing
-// node.
-func countDistinctNodes(sources []inventory.Source) (count int) {
-	seen := map[protocol.NodeID]bool{}
-	for _, s := range sources {
-		// A folder source has no node id.
-		if s.Node() == 0 || !seen[s.Node()] {
-			seen[s.Node()], count = true, count+1
-		}
-	}
-	return count
-}
-
-func (r *rebuild) openSources(ctx context.Context, a *app.App, keys atrest.Keys) ([]inventory.Source, error) {
-	certificate, err := a.Trust()
-	if err != nil {
-		return nil, err
-	}
-	folders, absent := disks.FindBlockFolders(r.folders)
-	for _, disk := range absent {
-		a.Screen.Notef("%s is left out: it is not in that folder; if you have it, name it with --data", disk)
-	}
-	sources, err := inventory.OpenFolders(folders, keys, nil)
-	for _, server := range r.servers {
-		if err == nil {
-			var found []inventory.Source
-			found, err = r.openServers(ctx, a, server, certificate)
-			sources, err = append(sources, found...), app.WithHint(err, "start that blockserver, or name its data folders with --data")
-		}
-	}
-	if err != nil {
-		for _, s := range sources {
-			err = errors.Join(err, s.Close())
-		}
-		return nil, err
-	}
-	return sources, nil
-}
-
-// giveFoldersBack leaves no file in the folders that only root can read.
-func (r *rebuild) giveFoldersBack(a *app.App) {
-	folders, _ := disks.FindBlockFolders(r.folders) // openSources names the absent ones
-	for _, folder := range folders {
-		if err := disks.GiveBlocksToOwner(folder); err != nil {
-			a.Screen.Notef("ashlar: warning: files in %s may now belong to root; give them back with `chown -R`: %v", folder, err)
-		}
-	}
-}
-
-// openServers opens the blockserver at an address, or all those of a host.
-func (r *rebuild) openServers(
-	ctx context.Context, a *app.App, server string, certificate *trust.Source,
-) (sources []inventory.Source, err error) {
-	if _, _, err := net.SplitHostPort(server); err == nil {
-		s, err := inventory.OpenServer(ctx, server, certificate)
-		if err != nil {
-			return nil, err
-		}
-		return []inventory.Source{s}, nil
-	}
-	var names []string
-	last := error(protocol.Errorf(protocol.Unavailable, "no blockserver responds on %s at the ports of --base-port %d", protocol.Quote(server), r.basePort))
-	for _, address := range ports.FindOpenBlockservers(ctx, strings.Trim(server, "[]"), r.basePort) {
-		s, err := inventory.OpenServer(ctx, address, certificate)
-		if err != nil {
-			a.Screen.Notef("%s is left out: %v", address, err)
-			last = err
-			continue
-		}
-		sources, names = append(sources, s), append(names, address)
-	}
-	if len(sources) == 0 {
-		return nil, last
-	}
-	a.Screen.Notef("%s has the blockservers %s", server, strings.Join(names, " "))
-	return sources, nil
-}
-
-// fetchNewestBackup reads the newest complete metadata backup. It fails if the output file already exists.
-func fetchNewestBackup(
-	ctx context.Context, a *app.App, sources []inventory.Source, found []protocol.Manifest, file string,
-) (*backup.Fetched, protocol.Manifest, error) {
-	if _, err := os.Lstat(file); !errors.Is(err, fs.ErrNotExist) {
-		return nil, protocol.Manifest{}, protocol.Errorf(protocol.InvalidArgument, "%s exists, and rebuild overwrites nothing; choose another name",
-			protocol.Quote(file))
-	}
-	return backup.FetchNewest(ctx, sources, found, file, func(m protocol.Manifest, err error) {
-		a.Screen.Notef("the backup of version %s cannot be used: %v", m.Version, err)
-	})
-}
-
-// nextGeneration returns the recovery generation (the epoch that each restore raises) for the rebuilt metadata: above
-// the backup's and above all that the sources have seen. A damaged source may report an implausibly high one, so each
-// report is capped at the maximum that metaservers accept from a blockserver.
-func nextGeneration(taken protocol.Manifest, sources []inventory.Source) uint32 {
-	highest := taken.Version.Generation
-	for _, s := range sources {
-		highest = max(highest, min(s.HighestSeen().Generation, protocol.MaxMetGeneration))
-	}
-	return highest + 1
-}
-
-// writeLossReport writes the report, with one line for each loss.
-func writeLossReport(ctx context.Context, path string, fetched *backup.Fetched, search backup.Search) (loss backup.Loss, err error) {
-	var head []string
-	for _, failure := range search.Failures {
-		head = append(head, "unreadable manifest on "+text.SafeName(failure))
-	}
-	err = lossreport.Write(path, head, func(tell backup.Teller) (err error) {
-		loss, err = fetched.FindLosses(ctx, search.Usable, search.Manifests, tell)
-		return err
-	})
-	return loss, err
-}
-
-// rebuildResult is what `ashlar rebuild -o json` prints.
-type rebuildResult struct {
-	// File is the rebuilt metadata backup. Generation is the lowest recovery generation (a counter that each restore
-	// raises) with which a metaserver can start from it.
-	File       string    `json:"file"`
-	Generation uint32    `json:"generation"`
-	Cluster    string    `json:"cluster"`
-	Made       time.Time `json:"made"`
-	// EncryptedFor is the last characters of the recovery key that decrypts File; empty if File is unencrypted.
-	EncryptedFor string `json:"encrypted_for_recovery_key,omitempty"`
-	// Report is the file that lists what was lost.
-	Report string      `json:"report"`
-	Loss   backup.Loss `json:"loss"`
-	// ManifestErrors has a message for each blockserver that could not read all its manifests.
-	ManifestErrors []string `json:"manifest_errors,omitempty"`
-}
-
-func printRebuilt(a *app.App, r rebuildResult, asked int) error {
+func printRebuilt(a *app.App, r *rebuild.Result) error {
 	l := r.Loss
 	rows := [][]string{
 		{"found", fmt.Sprintf("metadata of version %s, made %s", l.Version, text.Time(r.Made.Local()))},
@@ -308,8 +123,8 @@ func printRebuilt(a *app.App, r rebuildResult, asked int) error {
 	if n := len(r.ManifestErrors); n > 0 {
 		a.Screen.Printf("\nA newer backup may exist: %s could not read all manifests. The report says why.\n", text.Count(uint64(n), "blockserver"))
 	}
-	if asked < l.Nodes {
-		a.Screen.Printf("\nThe metadata knows %d blockservers, and %d were found: what the others hold counts as lost here.\n", l.Nodes, asked)
+	if r.FoundNodes < l.Nodes {
+		a.Screen.Printf("\nThe metadata knows %d blockservers, and %d were found: what the others hold counts as lost here.\n", l.Nodes, r.FoundNodes)
 	}
 	withKey := ""
 	if r.EncryptedFor != "" {
@@ -339,4 +154,116 @@ func printRebuilt(a *app.App, r rebuildResult, asked int) error {
 			"of your own CA.\n", l.RecoveryKey)
 	}
 	return nil
+}
+
+// repairFolders is `ashlar rebuild` without a file.
+func (r *rebuildFlags) repairFolders(ctx context.Context, a *app.App) error {
+	if len(r.Folders) == 0 || len(r.Servers) > 0 || r.Generation != 0 || r.IsPlain || r.WithoutSecrets {
+		return protocol.Errorf(protocol.InvalidArgument,
+			"to repair a stopped server, name each of its folders with --data; --blockservers, --of-generation, --plain and --without-secrets need a FILE")
+	}
+	folders, err := disks.ExpandFolders(r.Folders...)
+	if err != nil {
+		return err
+	}
+	keys, err := r.keys.Load(ctx, a)
+	if err != nil {
+		return err
+	}
+	isPrinted := a.Screen.JSON
+	out, err := repair.Rebuild(ctx, repair.Stopped{Folders: folders, Keys: keys, Memory: a.ServerMemory()}, func(plan *repair.Rebuilt) error {
+		if !isPrinted {
+			isPrinted = true
+			if err := printRebuildPlan(a, plan); err != nil {
+				return err
+			}
+		}
+		if len(plan.Losses) > 0 && !r.acceptLoss {
+			return protocol.Errorf(protocol.PreconditionFailed,
+				"the metadata was not changed, because the rebuild may lose what %s lists. To rebuild it anyway, add --accept-loss; the old files are kept", plan.Report)
+		}
+		return nil
+	})
+	switch {
+	case out == nil:
+		return cmp.Or(refuseSingleRoles(folders), err)
+	case a.Screen.JSON:
+		return errors.Join(err, a.Screen.PrintJSON(out))
+	case !isPrinted:
+		err = errors.Join(err, printRebuildPlan(a, out))
+	}
+	if err == nil {
+		printRebuildEnd(a, out)
+	}
+	return err
+}
+
+// refuseSingleRoles returns an error if the folders are those of `ashlar metaserver` or `ashlar blockserver`.
+func refuseSingleRoles(folders []string) error {
+	found, _ := hung.Call(new(hung.Guard), disks.Timeout, func() ([]monitor.Start, error) {
+		// A disk of `ashlar server` that has lost its own files looks the same.
+		if slices.ContainsFunc(folders, disks.HasOwnFiles) {
+			return nil, nil
+		}
+		return monitor.Recognize(folders[0]), nil
+	})
+	if len(found) == 0 {
+		return nil
+	}
+	err := protocol.Errorf(protocol.InvalidArgument, "%s is a folder of `ashlar %s`, and only those of `ashlar server` are rebuilt in place; nothing was changed",
+		found[0].Folders[0], found[0].Role)
+	return app.WithHint(err, advice.Line(advice.Show("find out whether it needs a repair, and which", append([]string{"doctor"}, folders...)...)))
+}
+
+func printRebuildPlan(a *app.App, r *repair.Rebuilt) error {
+	var rows [][]string
+	add := func(label string, lines ...string) {
+		for _, line := range lines {
+			rows = append(rows, []string{label, text.SafeName(strings.ReplaceAll(line, "\n", "; "))})
+		}
+	}
+	add("repaired", r.Repaired...)
+	add("fault", r.Faults...)
+	for _, s := range r.Sources {
+		switch name := strings.TrimSpace(s.Kind + " " + s.Path); {
+		case s.Error != "":
+			add("unusable", name+": "+s.Error)
+		case s == r.Chosen:
+			add("chosen", name+" reaches version "+s.Version.String())
+		default:
+			add("compared", name+" reaches version "+s.Version.String())
+		}
+	}
+	add("lost", r.Losses...)
+	if r.Chosen != nil && len(r.Losses) == 0 {
+		add("lost", "nothing")
+	}
+	if l := r.Blocks; l != nil {
+		add("missing", fmt.Sprintf("%d of %d blocks; %s cannot be read", l.Missing, l.Blocks, text.Count(l.Unreadable, "object")))
+		add("newer", fmt.Sprintf("%s, %s, of objects whose names are lost", text.Count(l.Newer, "block"), text.Size(l.NewerBytes)))
+	}
+	return a.Screen.PrintTable(rows)
+}
+
+func printRebuildEnd(a *app.App, r *repair.Rebuilt) {
+	switch {
+	case r.IsDone:
+		a.Screen.Printf("\nThe metadata is rebuilt. Start the server as usual.\n")
+	case len(r.Faults) > 0:
+		a.Screen.Printf("\nThe metadata was not changed: the other metaservers replace that copy. Start all servers as usual.\n")
+	default:
+		a.Screen.Printf("The metadata needs no rebuild. Start the server as usual.\n")
+	}
+	for _, folder := range r.OldFolders {
+		a.Screen.Printf("The old files are in %s.\n", text.SafeName(folder))
+	}
+	if r.Report != "" {
+		a.Screen.Printf("%s names what is missing.\n", text.SafeName(r.Report))
+	}
+	if r.Blocks != nil && r.Blocks.Salvageable > 0 {
+		a.Screen.Printf("Then run `ashlar salvage`, which computes %s from parity.\n", text.Count(r.Blocks.Salvageable, "block"))
+	}
+	if r.PausesGC {
+		a.Screen.Printf("Nothing is deleted until you run `ashlar gc resume`.\n")
+	}
 }
