@@ -259,3 +259,38 @@ func (g *Gaps) readStart(ctx context.Context, h protocol.Hash, files []file) ([]
 	}
 	return nil, nil
 }
+
+// CheckParityMayGo fails if a block needs parity that the metadata does not record. silent are the nodes left out.
+func (g *Gaps) CheckParityMayGo(ctx context.Context, silent []uint32, hasCodes bool) error {
+	for gap, err := range g.Judge(ctx) {
+		switch {
+		case err != nil:
+			return err
+		case gap.Fate == Salvageable:
+			return protocol.Errorf(protocol.PreconditionFailed,
+				"block %s has no copy, and resuming would delete the parity from which it can be recovered; run `ashlar salvage` first", gap.Hash.Short())
+		case gap.Fate == Lost && len(silent) > 0 && (hasCodes || gap.HasStripe):
+			return protocol.Errorf(protocol.PreconditionFailed,
+				"block %s has no copy, and the nodes %v, which may have its stripe, do not respond; start them, or remove them if they are gone",
+				gap.Hash.Short(), silent)
+		}
+	}
+	h, found, err := g.FindLoneBlock(ctx)
+	if found {
+		return protocol.Errorf(protocol.PreconditionFailed,
+			"block %s has one copy, and resuming would delete the parity that protects it; wait until `ashlar status` shows that repair has finished", h.Short())
+	}
+	return err
+}
+
+// MayLackCopies reports whether a referenced block may have fewer than two copies on disk. The counters cannot rule
+// that out while a node is unresponsive or its list of files is unverified, because they still include that node's
+// copies.
+func MayLackCopies(status *pb.ClusterStatus) bool {
+	someBelowTwo := func(counts []uint64) bool {
+		return slices.ContainsFunc(counts[:min(len(counts), 2)], func(n uint64) bool { return n > 0 })
+	}
+	n := status.GetCounters()
+	return someBelowTwo(n.GetReferencedByCopies()) || someBelowTwo(n.GetStripesByStrength()) ||
+		slices.ContainsFunc(status.GetNodes(), func(node *pb.BlockNode) bool { return node.GetSuspect() || !node.GetReachable() })
+}

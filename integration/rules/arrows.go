@@ -147,7 +147,7 @@ var rooms = []room{
 	{program + "bucketsetting", withSDK(program + "report")},
 	{program + "foldersize", withSDK()},
 	{program + "keyfile", withSDK()},
-	{program + "query", withSDK()},
+	{program + "query", withSDK(program + "app")},
 	{program + "bandwidth", []string{"protocol"}},
 	{program + "literal", []string{"protocol", "protocol/access"}},
 	{program + "spell", nil},

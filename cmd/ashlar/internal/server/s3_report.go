@@ -10,10 +10,12 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/internal/health/gatewaymetrics"
 	"github.com/ashlar/ashlar/internal/health/gatewayrecord"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -129,4 +131,53 @@ func deleteRecord(ctx context.Context, c *client.Client, id string) error {
 		return err
 	}
 	return nil
+}
+
+// ForgetGateway removes the record of a gateway that is gone, and says what has become of its key. It deletes the record last,
+// so that it can be repeated after a failure.
+func ForgetGateway(ctx context.Context, c *client.Client, id string) (string, error) {
+	record, err := c.Stat(ctx, protocol.GatewayBucket, gatewayrecord.Prefix+id)
+	if errors.Is(err, client.ErrNotFound) {
+		return "", protocol.Errorf(protocol.NotFound,
+			"the cluster has no record of the gateway %s; `ashlar doctor` names those that it misses, and `ashlar key list` the keys of stopped ones", id)
+	}
+	if err != nil {
+		return "", err
+	}
+	outcome, err := revokeKeyOfGateway(ctx, c, record)
+	if err != nil {
+		return "", err
+	}
+	if err := c.Delete(ctx, protocol.GatewayBucket, record.Name); err != nil && !errors.Is(err, client.ErrNotFound) {
+		return "", err
+	}
+	return outcome, nil
+}
+
+// revokeKeyOfGateway revokes the key that a record names, and describes the outcome. Gateways write the records, so it
+// spares every key that may be somebody else's.
+func revokeKeyOfGateway(ctx context.Context, c *client.Client, record client.Object) (outcome string, err error) {
+	const unknown = "its key is not known, so if it has one, find it with `ashlar key list`, and revoke it"
+	id := record.UserMetadata[gatewayrecord.KeyField]
+	if access.CheckID(id) != nil {
+		return unknown, nil
+	}
+	key, err := admin.New(c).Key(ctx, id)
+	switch {
+	case protocol.KindOf(err) == protocol.NotFound:
+		return "its key " + id + " was revoked already", nil
+	case err != nil:
+		return "", err
+	case len(key.GetGrants()) != 1 || access.Verbs(key.GetGrants()[0].GetVerbs()) != access.Gateway:
+		return unknown, nil
+	}
+	for other, err := range c.List(ctx, protocol.GatewayBucket, client.WithPrefix(gatewayrecord.Prefix)) {
+		if err != nil {
+			return "", err
+		}
+		if other.Name != record.Name && other.UserMetadata[gatewayrecord.KeyField] == id {
+			return "its key " + id + " stays valid, because " + protocol.Quote(other.Name) + " uses it too", nil
+		}
+	}
+	return "its key " + id + " is revoked", admin.New(c).RevokeKey(ctx, id)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
@@ -85,7 +85,7 @@ func (f *auditFlags) filter(ctx context.Context, a *app.App) (out client.AuditFi
 		return out, err
 	}
 	if f.hash != "" {
-		if out.Hash, err = cmdutil.CompleteHash(ctx, a, f.hash); err != nil {
+		if out.Hash, err = query.CompleteHash(ctx, a, f.hash); err != nil {
 			return out, err
 		}
 	}

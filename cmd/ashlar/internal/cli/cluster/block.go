@@ -10,7 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
@@ -84,7 +84,7 @@ func putBlock(ctx context.Context, a *app.App, from string) error {
 }
 
 func getBlock(ctx context.Context, a *app.App, digits, to string) error {
-	hash, err := cmdutil.CompleteHash(ctx, a, digits)
+	hash, err := query.CompleteHash(ctx, a, digits)
 	if err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func getBlock(ctx context.Context, a *app.App, digits, to string) error {
 }
 
 func statBlock(ctx context.Context, a *app.App, digits string) error {
-	hash, err := cmdutil.CompleteHash(ctx, a, digits)
+	hash, err := query.CompleteHash(ctx, a, digits)
 	if err != nil {
 		return err
 	}

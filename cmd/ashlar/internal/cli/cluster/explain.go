@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/text"
@@ -58,7 +59,7 @@ func ExplainCommand(a *app.App) *cobra.Command {
 }
 
 func explainBlock(ctx context.Context, a *app.App, digits string, scan uint32) error {
-	hash, err := cmdutil.CompleteHash(ctx, a, digits)
+	hash, err := query.CompleteHash(ctx, a, digits)
 	if protocol.KindOf(err) == protocol.InvalidArgument && protocol.CheckBucket(digits) == nil {
 		return app.WithHint(err, "to explain an object, write BUCKET/KEY")
 	}

@@ -1,9 +1,7 @@
 package cluster
 
 import (
-	"context"
 	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -47,13 +45,13 @@ func checkParityMayGo(cmd *cobra.Command, a *app.App) error {
 	ctx := cmd.Context()
 	return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 		status, err := c.Status(ctx)
-		if err != nil || status.GetPausedClasses()&(1<<state.PausedNames) == 0 || !mayLackCopies(status) {
+		if err != nil || status.GetPausedClasses()&(1<<state.PausedNames) == 0 || !inventory.MayLackCopies(status) {
 			return err
 		}
 		var silent []uint32
 		leftOut := func(node uint32, _ error) { silent = append(silent, node) }
 		err = withGaps(ctx, a, c, status, leftOut, func(gaps *inventory.Gaps) error {
-			return checkGaps(ctx, gaps, silent, len(status.GetCodes()) > 0)
+			return gaps.CheckParityMayGo(ctx, silent, len(status.GetCodes()) > 0)
 		})
 		if protocol.KindOf(err) == protocol.PreconditionFailed {
 			noteAtStake(ctx, a, c)
@@ -63,38 +61,4 @@ func checkParityMayGo(cmd *cobra.Command, a *app.App) error {
 		}
 		return nil
 	})
-}
-
-func checkGaps(ctx context.Context, gaps *inventory.Gaps, silent []uint32, hasCodes bool) error {
-	for gap, err := range gaps.Judge(ctx) {
-		switch {
-		case err != nil:
-			return err
-		case gap.Fate == inventory.Salvageable:
-			return protocol.Errorf(protocol.PreconditionFailed,
-				"block %s has no copy, and resuming would delete the parity from which it can be recovered; run `ashlar salvage` first", gap.Hash.Short())
-		case gap.Fate == inventory.Lost && len(silent) > 0 && (hasCodes || gap.HasStripe):
-			return protocol.Errorf(protocol.PreconditionFailed,
-				"block %s has no copy, and the nodes %v, which may have its stripe, do not respond; start them, or remove them if they are gone",
-				gap.Hash.Short(), silent)
-		}
-	}
-	h, found, err := gaps.FindLoneBlock(ctx)
-	if found {
-		return protocol.Errorf(protocol.PreconditionFailed,
-			"block %s has one copy, and resuming would delete the parity that protects it; wait until `ashlar status` shows that repair has finished", h.Short())
-	}
-	return err
-}
-
-// mayLackCopies reports whether a referenced block may have fewer than two copies on disk. The counters cannot rule
-// that out while a node is unresponsive or its list of files is unverified, because they still include that node's
-// copies.
-func mayLackCopies(status *pb.ClusterStatus) bool {
-	someBelowTwo := func(counts []uint64) bool {
-		return slices.ContainsFunc(counts[:min(len(counts), 2)], func(n uint64) bool { return n > 0 })
-	}
-	n := status.GetCounters()
-	return someBelowTwo(n.GetReferencedByCopies()) || someBelowTwo(n.GetStripesByStrength()) ||
-		slices.ContainsFunc(status.GetNodes(), func(node *pb.BlockNode) bool { return node.GetSuspect() || !node.GetReachable() })
 }

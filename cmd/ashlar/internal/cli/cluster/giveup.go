@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -87,48 +86,7 @@ func giveUpMachines(ctx context.Context, a *app.App, names []string, loss bool) 
 
 func giveUpNode(ctx context.Context, a *app.App, node uint32, loss bool) error {
 	return giveUpAtLeader(ctx, a, "without a quorum, run `ashlar disk forget` with the disk's folder, on its machine",
-		func(c *client.Client) (giveup.Result, error) {
-			result, err := giveup.Node(ctx, c, node, loss)
-			if err != nil {
-				return result, err
-			}
-			successor, err := placeSuccessor(ctx, admin.New(c), node)
-			if err != nil {
-				return result, protocol.Errorf(protocol.KindOf(err), "node %d was removed, but its successor has no place in the layout yet; run the command again: %w", node, err)
-			}
-			if successor != 0 {
-				result.Notes = append(result.Notes, fmt.Sprintf("Node %d has the same address, and takes its place in the layout.", successor))
-			}
-			return result, nil
-		})
-}
-
-// placeSuccessor adds the node to the layout that waits for that at the address of a removed one. It returns 0 if there
-// is none.
-func placeSuccessor(ctx context.Context, c *admin.Client, removed uint32) (uint32, error) {
-	nodes, err := c.Nodes(ctx, false, true)
-	at := slices.IndexFunc(nodes, func(n *pb.NodeInfo) bool { return n.GetNode().GetNode() == removed })
-	if err != nil || at < 0 {
-		return 0, err
-	}
-	old := nodes[at].GetNode()
-	for _, info := range nodes {
-		n := info.GetNode()
-		isWaiting := n.GetState() == pb.NodeState_NODE_STATE_JOINING && n.GetReachable()
-		if !isWaiting || n.GetAddress() != old.GetAddress() || n.GetZone() != old.GetZone() {
-			continue
-		}
-		settings, err := c.WorkSettings(ctx)
-		if err != nil || settings.GetAutoLayout() {
-			return 0, err
-		}
-		plan, err := c.Plan(ctx, []*pb.NodeChange{{Node: n.GetNode(), Kind: pb.NodeChange_ADD}})
-		if err == nil {
-			_, err = c.Apply(ctx, plan, fmt.Sprintf("node %d replaces node %d", n.GetNode(), removed))
-		}
-		return n.GetNode(), err
-	}
-	return 0, nil
+		func(c *client.Client) (giveup.Result, error) { return giveup.ReplaceNode(ctx, c, node, loss) })
 }
 
 // applyOrSwap applies a plan. If object lock forbids that, it asks the servers on this machine, which may swap a disk.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -94,7 +94,7 @@ func workSubjectText(w report.Work) string {
 // work operates on.
 func findWorkSubject(ctx context.Context, a *app.App, class uint32, text string) (protocol.Hash, error) {
 	if !state.IsStripeClass(class) {
-		return cmdutil.CompleteHash(ctx, a, text)
+		return query.CompleteHash(ctx, a, text)
 	}
 	padded := text
 	if len(text) == stripeDigits {

@@ -1,4 +1,4 @@
-package cmdutil
+package query
 
 import (
 	"context"
