@@ -44,7 +44,7 @@ var rooms = []room{
 	{program + "cli/cluster", inCLI(
 		"blockserver/...", "metaserver/...", "cmd/backup", "cmd/inventory",
 		program+"bench", program+"blockmap", program+"encryptcluster", program+"drill", program+"giveup", program+"heal",
-		program+"server/control", program+"server/diagnosis", program+"server/monitor",
+		program+"server/control", program+"server/diagnosis", program+"server/doctor", program+"server/monitor",
 		program+"server/disks", program+"server/ports", program+"server/rebuild", program+"server/repair", program+"server/role",
 	)},
 	{program + "cli", withSDK(program+"app", program+"cli/...", program+"config", program+"spell")},
@@ -102,6 +102,11 @@ var rooms = []room{
 	{
 		program + "server/rebuild",
 		withSDK("metaserver/replica/sealed", "cmd/backup", "cmd/inventory", program+"app", program+"lossreport", program+"server/disks", program+"server/ports"),
+	},
+	{
+		program + "server/doctor",
+		withSDK("metaserver/api/findings", program+"app", program+"report", program+"server/control", program+"server/diagnosis",
+			program+"server/disks", program+"server/monitor"),
 	},
 	{program + "server/ports", []string{"protocol"}},
 	{program + "server/aside", nil},

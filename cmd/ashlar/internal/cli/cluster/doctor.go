@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/doctor"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -34,10 +35,10 @@ func DoctorCommand(a *app.App) *cobra.Command {
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if inspectOnly {
-				return a.Screen.PrintJSON(inspectHere(cmd.Context(), a, args))
+				return a.Screen.PrintJSON(doctor.InspectHere(cmd.Context(), a, args))
 			}
 			if inspectRoles {
-				return a.Screen.PrintJSON(inspectRolesHere(cmd.Context(), a, args))
+				return a.Screen.PrintJSON(doctor.InspectRolesHere(cmd.Context(), a, args))
 			}
 			switch {
 			case !cmd.Flags().Changed("since"):
@@ -46,7 +47,7 @@ func DoctorCommand(a *app.App) *cobra.Command {
 			default:
 				return showFindingHistory(cmd.Context(), a, since)
 			}
-			folders, err := expandServerFolders(args)
+			folders, err := doctor.ExpandServerFolders(args)
 			if err != nil {
 				return err
 			}
@@ -54,15 +55,15 @@ func DoctorCommand(a *app.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&since, "since", "", "list past problems from this `time` on, such as 12h or \"2026-01-31 18:00\"")
-	cmd.Flags().BoolVar(&inspectOnly, inspectFlag, false, "print the facts about the folders; for doctor's own child process")
-	cmd.Flags().BoolVar(&inspectRoles, inspectRolesFlag, false, "print the facts about single roles; for doctor's own child process")
-	_ = cmd.Flags().MarkHidden(inspectFlag)
-	_ = cmd.Flags().MarkHidden(inspectRolesFlag)
+	cmd.Flags().BoolVar(&inspectOnly, doctor.InspectFlag, false, "print the facts about the folders; for doctor's own child process")
+	cmd.Flags().BoolVar(&inspectRoles, doctor.InspectRolesFlag, false, "print the facts about single roles; for doctor's own child process")
+	_ = cmd.Flags().MarkHidden(doctor.InspectFlag)
+	_ = cmd.Flags().MarkHidden(doctor.InspectRolesFlag)
 	return cmd
 }
 
 func runDoctor(ctx context.Context, a *app.App, folders []string) error {
-	r, causes := diagnose(ctx, checkup{app: a, folders: folders, isThorough: true, mayLackLogin: true}, report.ReadFindings)
+	r, causes := doctor.Diagnose(ctx, doctor.Checkup{App: a, Folders: folders, IsThorough: true, MayLackLogin: true}, report.ReadFindings)
 	switch {
 	case r.Err == nil, len(causes.Causes) > 0:
 	case protocol.KindOf(r.Err) == protocol.Unavailable:
@@ -71,7 +72,7 @@ func runDoctor(ctx context.Context, a *app.App, folders []string) error {
 		return r.Err
 	}
 	d := r.Value
-	found, here := mergeFindings(a, causes, d.Findings), advice.Place{Hosts: slices.Concat(a.Place().Hosts, causes.Hosts)}
+	found, here := doctor.MergeFindings(a, causes, d.Findings), advice.Place{Hosts: slices.Concat(a.Place().Hosts, causes.Hosts)}
 	for _, f := range found {
 		here.OmitCall(f, "doctor")
 	}
@@ -91,7 +92,7 @@ func runDoctor(ctx context.Context, a *app.App, folders []string) error {
 	case critical+warnings > 0:
 		return &app.Unhealthy{Critical: critical, Warnings: warnings}
 	case a.Screen.JSON:
-	case slices.ContainsFunc(causes.Others, func(f *pb.Finding) bool { return advice.NoLogin.Is(f) && f.GetSubject() == onlyThisMachine }):
+	case slices.ContainsFunc(causes.Others, func(f *pb.Finding) bool { return advice.NoLogin.Is(f) && f.GetSubject() == doctor.OnlyThisMachine }):
 		a.Screen.Printf("The servers of this machine are well.\n")
 	default:
 		a.Screen.Printf("All is well.\n")

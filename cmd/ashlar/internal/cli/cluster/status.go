@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/doctor"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -119,12 +120,12 @@ func addDiagnosis(ctx context.Context, a *app.App, s *report.Status, stale bool)
 		return
 	}
 	readNothing := func(context.Context, *client.Client, bool) (struct{}, error) { return struct{}{}, nil }
-	r, d := diagnose(ctx, checkup{app: a}, readNothing)
+	r, d := doctor.Diagnose(ctx, doctor.Checkup{App: a}, readNothing)
 	if !r.IsCurrent && len(d.Causes) == 0 {
 		const what = "the leader has stopped answering this machine, so the cluster could not be checked"
 		d.Others = append(d.Others, advice.LeaderUnreachable.New("", what, advice.Show("look for the cause", "doctor")))
 	}
-	s.Found = report.FindingsOf(mergeFindings(a, d, s.Found))
+	s.Found = report.FindingsOf(doctor.MergeFindings(a, d, s.Found))
 	s.MinIOMove = d.Move
 }
 
@@ -148,9 +149,9 @@ func printReadStatus(ctx context.Context, a *app.App, c *client.Client, stale bo
 }
 
 func printDiagnosedStatus(ctx context.Context, a *app.App) error {
-	r, d := diagnose(ctx, checkup{app: a}, report.ReadStatus)
+	r, d := doctor.Diagnose(ctx, doctor.Checkup{App: a}, report.ReadStatus)
 	s := r.Value
-	s.Found = report.FindingsOf(mergeFindings(a, d, s.Found))
+	s.Found = report.FindingsOf(doctor.MergeFindings(a, d, s.Found))
 	s.MinIOMove = d.Move
 	failure := cmp.Or(r.Err, cmdutil.NoLeaderWithin(leaderWait))
 	lacksCause := len(d.Causes) == 0 || advice.LeaderUnreachable.Is(d.Causes[0])

@@ -1,4 +1,4 @@
-package cluster
+package doctor
 
 import (
 	"testing"
@@ -31,7 +31,7 @@ func TestAnEndedTrialDoesNotConcernAClusterThatResponds(t *testing.T) {
 	} {
 		m := diagnosis.Machine{Process: diagnosis.Process{Role: diagnosis.Gateway}, Cluster: cluster, Peers: []string{address}}
 		one.change(&m)
-		c := checkup{app: &app.App{}}
+		c := Checkup{App: &app.App{}}
 		if got := c.concernsRole(monitor.Report{Machine: m}, cluster, status); got != one.concerns {
 			t.Errorf("a gateway that %s concerns the cluster: %t", one.name, got)
 		}

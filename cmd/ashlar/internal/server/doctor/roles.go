@@ -1,4 +1,4 @@
-package cluster
+package doctor
 
 import (
 	"context"
@@ -14,24 +14,23 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-const inspectRolesFlag = "inspect-roles"
-
-func inspectRolesHere(ctx context.Context, a *app.App, folders []string) []monitor.Report {
+// InspectRolesHere examines the single roles of this machine in this process.
+func InspectRolesHere(ctx context.Context, a *app.App, folders []string) []monitor.Report {
 	return monitor.InspectRoles(ctx, monitor.Search{Memories: a.RoleMemories(), Named: monitor.MakeAbsolute(folders), Volumes: a.Volumes()})
 }
 
 // startInspectingRoles returns a function that waits for the reports of this machine's single roles.
-func (c checkup) startInspectingRoles(ctx context.Context) func() []monitor.Report {
+func (c Checkup) startInspectingRoles(ctx context.Context) func() []monitor.Report {
 	done := make(chan []monitor.Report, 1)
-	go func() { done <- runInChild(ctx, c.app, inspectRolesFlag, c.folders, inspectRolesHere) }()
+	go func() { done <- runInChild(ctx, c.App, InspectRolesFlag, c.Folders, InspectRolesHere) }()
 	return func() []monitor.Report { return <-done }
 }
 
 // concernsRole reports whether a single role is a part of the cluster in question. cluster is zero and status nil if
 // they are unknown.
-func (c checkup) concernsRole(r monitor.Report, cluster protocol.ID, status *pb.ClusterStatus) bool {
+func (c Checkup) concernsRole(r monitor.Report, cluster protocol.ID, status *pb.ClusterStatus) bool {
 	m := r.Machine
-	addresses := slices.Clone(c.app.Endpoints)
+	addresses := slices.Clone(c.App.Endpoints)
 	for _, member := range status.GetMembers() {
 		addresses = append(addresses, member.GetClientAddress(), member.GetAdminAddress())
 	}
@@ -39,14 +38,14 @@ func (c checkup) concernsRole(r monitor.Report, cluster protocol.ID, status *pb.
 	// The cluster does not miss a process that was started by hand and has never tried to join, such as a gateway
 	// with the user's login.
 	isEndedTrial := !m.IsRunning && !m.IsMember() && m.Place.Unit == nil && len(m.AdminPeers) == 0
-	mayBeOfLogin := !c.app.NamesEndpoints() && m.Place.Unit != nil
+	mayBeOfLogin := !c.App.NamesEndpoints() && m.Place.Unit != nil
 	switch {
-	case len(c.folders) > 0:
+	case len(c.Folders) > 0:
 		return true
 	case status != nil && (r.IsUnconfirmed || isEndedTrial):
 		return false
 	case cluster.IsZero():
-		return !c.app.NamesCluster() || sharesAddress || mayBeOfLogin
+		return !c.App.NamesCluster() || sharesAddress || mayBeOfLogin
 	case m.Cluster.IsZero():
 		// Its --join may spell an address differently, or wrongly.
 		return sharesAddress || mayBeOfLogin
@@ -64,7 +63,7 @@ func (c checkup) concernsRole(r monitor.Report, cluster protocol.ID, status *pb.
 }
 
 // diagnoseRoles returns the causes that the single roles show. seen has the status that this command has read, if any.
-func (c checkup) diagnoseRoles(ctx context.Context, reports []monitor.Report, seen diagnosis.Facts) diagnosis.Diagnosis {
+func (c Checkup) diagnoseRoles(ctx context.Context, reports []monitor.Report, seen diagnosis.Facts) diagnosis.Diagnosis {
 	if seen.Status == nil {
 		seen = chooseReport(reports).Facts()
 	}
@@ -125,7 +124,7 @@ func borrowFindings(reports []monitor.Report) ([]*pb.Finding, error) {
 		return found, nil
 	}
 	next := advice.Read("run `ashlar doctor` on the machine of a metaserver, or after `ashlar login`")
-	found := []*pb.Finding{advice.NoLogin.New(onlyThisMachine, "only this machine was checked, because this user has no login", next)}
+	found := []*pb.Finding{advice.NoLogin.New(OnlyThisMachine, "only this machine was checked, because this user has no login", next)}
 	switch {
 	case !slices.ContainsFunc(facts.Status.GetMembers(), (*pb.MetaMember).GetLeader):
 		found = append(found, advice.NoLeader.New("", "the metaservers have no leader", next))
@@ -151,5 +150,5 @@ func listOutages(status *pb.ClusterStatus) []*pb.Finding {
 	return found
 }
 
-// onlyThisMachine is the subject of the note that the findings of the cluster are unknown.
-const onlyThisMachine = "this machine"
+// OnlyThisMachine is the subject of the note that the findings of the cluster are unknown.
+const OnlyThisMachine = "this machine"

@@ -1,4 +1,6 @@
-package cluster
+// Package doctor reads the state of a cluster, and adds what the servers of this machine know, whether they run or not.
+// Package diagnosis finds the causes in these facts.
+package doctor
 
 import (
 	"cmp"
@@ -25,33 +27,34 @@ import (
 )
 
 const (
-	inspectFlag = "inspect-only"
+	// InspectFlag and InspectRolesFlag make `ashlar doctor` print the result of InspectHere and InspectRolesHere.
+	InspectFlag, InspectRolesFlag = "inspect-only", "inspect-roles"
 	// factsTimeout bounds the wait for a server of this machine, and probeTimeout for one that probes its disks.
 	factsTimeout, probeTimeout = 3 * time.Second, 13 * time.Second
 )
 
-// checkup is the diagnosis of `ashlar doctor` or `ashlar status`.
-type checkup struct {
-	app *app.App
-	// folders are those that the user has named.
-	folders []string
-	// isThorough makes it probe disks and links even if the leader responds.
-	isThorough bool
-	// mayLackLogin lets the single roles of this machine speak for the cluster if this user has no login.
-	mayLackLogin bool
+// Checkup is the diagnosis of `ashlar doctor` or `ashlar status`.
+type Checkup struct {
+	App *app.App
+	// Folders are those that the user has named.
+	Folders []string
+	// IsThorough makes it probe disks and links even if the leader responds.
+	IsThorough bool
+	// MayLackLogin lets the single roles of this machine speak for the cluster if this user has no login.
+	MayLackLogin bool
 }
 
-// diagnose calls read at the leader, or else at any metaserver, and finds the causes that this machine can see.
-func diagnose[T any](
-	ctx context.Context, c checkup, read func(context.Context, *client.Client, bool) (T, error),
+// Diagnose calls read at the leader, or else at any metaserver, and finds the causes that this machine can see.
+func Diagnose[T any](
+	ctx context.Context, c Checkup, read func(context.Context, *client.Client, bool) (T, error),
 ) (r diagnosis.Reading[T], d diagnosis.Diagnosis) {
 	var awaitRoles func() []monitor.Report
-	if c.isThorough {
+	if c.IsThorough {
 		awaitRoles = sync.OnceValue(c.startInspectingRoles(ctx))
 	}
 	var named diagnosis.Machine
-	if len(c.folders) > 0 {
-		named = inspectInChild(ctx, c.app, c.folders)
+	if len(c.Folders) > 0 {
+		named = inspectInChild(ctx, c.App, c.Folders)
 		// Without its record, the folder of a single role looks like a damaged disk of `ashlar server`.
 		switch {
 		case !named.Cluster.IsZero():
@@ -59,42 +62,42 @@ func diagnose[T any](
 		case len(awaitRoles()) > 0:
 			named = diagnosis.Machine{}
 		case !slices.ContainsFunc(named.Disks, diagnosis.Disk.IsFaulty):
-			r.Err = protocol.Errorf(protocol.InvalidArgument, "%s has no store; name the folders of a server, and mount their disks", protocol.Quote(c.folders[0]))
+			r.Err = protocol.Errorf(protocol.InvalidArgument, "%s has no store; name the folders of a server, and mount their disks", protocol.Quote(c.Folders[0]))
 			return r, d
 		}
 	}
 	asked := make(chan []diagnosis.Machine, 1)
-	go func() { asked <- askServers(ctx, c.app, c.isThorough) }()
+	go func() { asked <- askServers(ctx, c.App, c.IsThorough) }()
 	var cluster protocol.ID
-	if opened, err := c.app.OpenClient(ctx); err != nil {
+	if opened, err := c.App.OpenClient(ctx); err != nil {
 		r.Err = err
 	} else {
 		defer opened.Close()
 		cluster = opened.Cluster()
 		r = diagnosis.ReadCluster(ctx, opened, read)
 		// An election or a lost packet should not fail the check.
-		if c.isThorough && !r.IsCurrent && slices.ContainsFunc(r.Status.GetMembers(), (*pb.MetaMember).GetLeader) {
+		if c.IsThorough && !r.IsCurrent && slices.ContainsFunc(r.Status.GetMembers(), (*pb.MetaMember).GetLeader) {
 			r = diagnosis.ReadCluster(ctx, opened, read)
 		}
 		r.ProbeNodes(ctx, opened, true)
 	}
 	machines := <-asked
-	if !c.isThorough && !r.IsCurrent {
-		c.isThorough = true
+	if !c.IsThorough && !r.IsCurrent {
+		c.IsThorough = true
 		awaitRoles = c.startInspectingRoles(ctx)
-		machines = askServers(ctx, c.app, true)
+		machines = askServers(ctx, c.App, true)
 	}
 	var roles []monitor.Report
 	if awaitRoles != nil {
 		roles = slices.DeleteFunc(awaitRoles(), func(one monitor.Report) bool { return !c.concernsRole(one, cluster, r.Status) })
 	}
 	switch {
-	case len(c.folders) > 0 && len(roles) > 0:
+	case len(c.Folders) > 0 && len(roles) > 0:
 		machines = nil
 		if own := roles[0].Machine.Cluster; r.Err == nil && !own.IsZero() && cluster != own {
 			r = diagnosis.Reading[T]{Err: errOtherCluster(cluster)}
 		}
-	case len(c.folders) > 0:
+	case len(c.Folders) > 0:
 		machines = slices.DeleteFunc(machines, func(m diagnosis.Machine) bool {
 			return !named.IsRunning || m.Cluster != named.Cluster || m.Name != named.Name
 		})
@@ -102,15 +105,15 @@ func diagnose[T any](
 		if r.Err == nil && cluster != named.Cluster {
 			r = diagnosis.Reading[T]{Err: errOtherCluster(cluster)}
 		}
-	case len(machines) == 0 && c.isThorough:
+	case len(machines) == 0 && c.IsThorough:
 		machines = c.inspectInstalled(ctx, cluster, r.Status)
 		// A package installs the settings of `ashlar server` beside those of the single roles.
 		machines = slices.DeleteFunc(machines, func(m diagnosis.Machine) bool { return len(roles) > 0 && m.Cluster.IsZero() })
 	}
 	isSilent := protocol.KindOf(r.Err) == protocol.Unavailable
-	knowsCluster := c.app.TLS.IsSet() || !cluster.IsZero()
+	knowsCluster := c.App.TLS.IsSet() || !cluster.IsZero()
 	if len(machines)+len(roles) == 0 && isSilent && knowsCluster {
-		machines = []diagnosis.Machine{{Peers: c.app.Endpoints}}
+		machines = []diagnosis.Machine{{Peers: c.App.Endpoints}}
 	}
 	seen := diagnosis.Facts{Status: r.Status, IsCurrent: r.IsCurrent, Transfers: r.Transfers, Paths: r.Paths}
 	for _, m := range machines {
@@ -123,10 +126,10 @@ func diagnose[T any](
 	}
 	d.Add(c.diagnoseRoles(ctx, roles, seen))
 	if len(d.Causes) == 0 && r.Err == nil {
-		d.Add(diagnosis.Diagnose(seen).Complete(c.app.Place())) // This command is a client too.
+		d.Add(diagnosis.Diagnose(seen).Complete(c.App.Place())) // This command is a client too.
 	}
-	lacksLogin := r.Err != nil && len(machines) == 0 && !c.app.NamesCluster() && !c.app.TLS.IsSet()
-	if lacksLogin && c.mayLackLogin && len(roles) > 0 {
+	lacksLogin := r.Err != nil && len(machines) == 0 && !c.App.NamesCluster() && !c.App.TLS.IsSet()
+	if lacksLogin && c.MayLackLogin && len(roles) > 0 {
 		var borrowed []*pb.Finding
 		borrowed, r.Err = borrowFindings(roles)
 		d.Others = append(borrowed, d.Others...)
@@ -138,14 +141,14 @@ func diagnose[T any](
 }
 
 // diagnoseServer leaves out the links to stopped neighbors, which have their own findings.
-func (c checkup) diagnoseServer(ctx context.Context, facts diagnosis.Facts, neighbors []monitor.Report) diagnosis.Diagnosis {
-	if c.isThorough {
+func (c Checkup) diagnoseServer(ctx context.Context, facts diagnosis.Facts, neighbors []monitor.Report) diagnosis.Diagnosis {
+	if c.IsThorough {
 		facts.ProbeLinks(ctx)
 	}
 	facts.Links = slices.DeleteFunc(facts.Links, func(l diagnosis.Link) bool {
 		return slices.ContainsFunc(neighbors, func(r monitor.Report) bool { return !r.Machine.IsRunning && r.Machine.Address == l.Address })
 	})
-	d := diagnosis.Diagnose(facts).Complete(placeFor(c.app, facts.Machine))
+	d := diagnosis.Diagnose(facts).Complete(placeFor(c.App, facts.Machine))
 	d.Others = append(facts.JudgeOthers(), facts.JudgeSetAside()...)
 	return d
 }
@@ -170,7 +173,8 @@ func placeFor(a *app.App, m diagnosis.Machine) advice.Place {
 	return p
 }
 
-func mergeFindings(a *app.App, d diagnosis.Diagnosis, ofCluster []report.Finding) []*pb.Finding {
+// MergeFindings returns the findings of this machine and of the cluster as one list.
+func MergeFindings(a *app.App, d diagnosis.Diagnosis, ofCluster []report.Finding) []*pb.Finding {
 	list, place := slices.Concat(d.Others, report.Sources(ofCluster)), a.Place()
 	for i, f := range list {
 		list[i] = place.Complete(f)
@@ -196,27 +200,27 @@ func askServers(ctx context.Context, a *app.App, probe bool) (machines []diagnos
 }
 
 // inspectInstalled looks at the folders of the servers that could not be asked. cluster is zero if it is unknown.
-func (c checkup) inspectInstalled(ctx context.Context, cluster protocol.ID, status *pb.ClusterStatus) (machines []diagnosis.Machine) {
-	known := monitor.ListServers(c.app.ServerMemories()...)
+func (c Checkup) inspectInstalled(ctx context.Context, cluster protocol.ID, status *pb.ClusterStatus) (machines []diagnosis.Machine) {
+	known := monitor.ListServers(c.App.ServerMemories()...)
 	for _, r := range known {
 		if c.concerns(r.Describe(), cluster, status) {
-			machines = append(machines, inspectInChild(ctx, c.app, r.Folders))
+			machines = append(machines, inspectInChild(ctx, c.App, r.Folders))
 		}
 	}
-	if len(known) > 0 || status != nil || c.app.NamesCluster() {
+	if len(known) > 0 || status != nil || c.App.NamesCluster() {
 		return machines
 	}
-	if folders, _ := expandServerFolders(c.app.ConfiguredFolders()); len(folders) > 0 {
-		return []diagnosis.Machine{inspectInChild(ctx, c.app, folders)}
+	if folders, _ := ExpandServerFolders(c.App.ConfiguredFolders()); len(folders) > 0 {
+		return []diagnosis.Machine{inspectInChild(ctx, c.App, folders)}
 	}
-	for _, r := range monitor.ListRefused(c.app.ServerMemories()...) {
-		machines = append(machines, inspectInChild(ctx, c.app, r.Folders))
+	for _, r := range monitor.ListRefused(c.App.ServerMemories()...) {
+		machines = append(machines, inspectInChild(ctx, c.App, r.Folders))
 	}
 	return machines
 }
 
 // concerns reports whether a server that once ran here is a part of the cluster in question.
-func (c checkup) concerns(m diagnosis.Machine, cluster protocol.ID, status *pb.ClusterStatus) bool {
+func (c Checkup) concerns(m diagnosis.Machine, cluster protocol.ID, status *pb.ClusterStatus) bool {
 	switch {
 	case status != nil:
 		// Its disks may have been retired, or moved to another machine.
@@ -228,11 +232,11 @@ func (c checkup) concerns(m diagnosis.Machine, cluster protocol.ID, status *pb.C
 	case !cluster.IsZero():
 		return m.Cluster == cluster
 	}
-	return !c.app.NamesCluster() || slices.Contains(c.app.Endpoints, net.JoinHostPort(m.FormerHost, strconv.Itoa(m.BasePort)))
+	return !c.App.NamesCluster() || slices.Contains(c.App.Endpoints, net.JoinHostPort(m.FormerHost, strconv.Itoa(m.BasePort)))
 }
 
-// expandServerFolders reads the arguments of `ashlar server`.
-func expandServerFolders(args []string) (folders []string, err error) {
+// ExpandServerFolders reads the arguments of `ashlar server`.
+func ExpandServerFolders(args []string) (folders []string, err error) {
 	for _, arg := range args {
 		if at := strings.LastIndex(arg, "="); at > 0 {
 			arg = arg[:at]
@@ -247,7 +251,7 @@ func expandServerFolders(args []string) (folders []string, err error) {
 }
 
 func inspectInChild(ctx context.Context, a *app.App, folders []string) diagnosis.Machine {
-	return runInChild(ctx, a, inspectFlag, folders, inspectHere)
+	return runInChild(ctx, a, InspectFlag, folders, InspectHere)
 }
 
 // runInChild leaves the folders to a child process, because a process that has touched a hung disk cannot end. With
@@ -267,6 +271,7 @@ func runInChild[T any](ctx context.Context, a *app.App, flag string, folders []s
 	return m
 }
 
-func inspectHere(ctx context.Context, a *app.App, folders []string) diagnosis.Machine {
+// InspectHere examines the folders of `ashlar server` in this process.
+func InspectHere(ctx context.Context, a *app.App, folders []string) diagnosis.Machine {
 	return monitor.FindServer(folders, a.ServerMemories()...).InspectServer(ctx)
 }
