@@ -122,7 +122,7 @@ var rooms = []room{
 		withSDK("metaserver/state", "cmd/backup", "cmd/inventory", program+"giveup",
 			program+"server/disks", program+"server/ports", program+"server/repair"),
 	},
-	{program + "server", withSDK("blockserver", "metaserver", program+"apply", program+"console", program+"console/overview", program+"console/web", program+"giveup",
+	{program + "server", withSDK("blockserver", "metaserver", "metaserver/api/admin", program+"apply", program+"console", program+"console/overview", program+"console/web", program+"giveup",
 		program+"movestatus", program+"server/...")},
 
 	// The console. It knows nothing of the server, and its sections meet only in web.

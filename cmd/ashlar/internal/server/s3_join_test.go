@@ -1,4 +1,4 @@
-package serve
+package server
 
 import (
 	"crypto/tls"
@@ -38,11 +38,11 @@ func TestAGatewayWithARevokedCertificateDoesNotStart(t *testing.T) {
 	meta.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
 	meta.StartTLS()
 	t.Cleanup(meta.Close)
-	l := gatewayLogin{addresses: []string{meta.Listener.Addr().String()}, dir: t.TempDir(), logger: slog.New(slog.DiscardHandler)}
-	if err := join.WriteSecret(l.path(), trusttest.Join(t, a.Issue(trust.Client))); err != nil {
+	l := GatewayLogin{Addresses: []string{meta.Listener.Addr().String()}, Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}
+	if err := join.WriteSecret(l.Path(), trusttest.Join(t, a.Issue(trust.Client))); err != nil {
 		t.Fatal(err)
 	}
-	if err := l.obtain(t.Context()); protocol.KindOf(err) != protocol.Unauthorized || len(isAsked) == 0 {
+	if err := l.Obtain(t.Context()); protocol.KindOf(err) != protocol.Unauthorized || len(isAsked) == 0 {
 		t.Errorf("after %d refusals: %v", len(isAsked), err)
 	}
 }
@@ -58,20 +58,20 @@ func TestAGatewayDoesNotLeaveItsClusterForTheTokenOfAnother(t *testing.T) {
 	p := role.Open(role.Config{Start: start, Memory: memory, Logger: logger})
 	defer p.Close(t.Context(), nil)
 	token := join.Token{Pin: trust.PinOf(other.Certificate())}
-	l := gatewayLogin{addresses: start.Join, token: token.String(), dir: t.TempDir(), logger: logger, process: p}
+	l := GatewayLogin{Addresses: start.Join, Token: token.String(), Dir: t.TempDir(), Logger: logger, Process: p}
 	if err := l.checkFormerCluster(t.Context()); err != nil {
 		t.Errorf("with its folder set aside: %v", err)
 	}
-	if err := join.WriteSecret(l.path(), trusttest.Join(t, trusttest.New(t).Issue(trust.Client))); err != nil {
+	if err := join.WriteSecret(l.Path(), trusttest.Join(t, trusttest.New(t).Issue(trust.Client))); err != nil {
 		t.Fatal(err)
 	}
-	if err := l.obtain(t.Context()); protocol.KindOf(err) != protocol.WrongCluster || !strings.Contains(err.Error(), "the data in "+l.dir) {
+	if err := l.Obtain(t.Context()); protocol.KindOf(err) != protocol.WrongCluster || !strings.Contains(err.Error(), "the data in "+l.Dir) {
 		t.Errorf("with its certificate: %v", err)
 	}
 	// Any leaf will do, followed by the CA that has made the token.
 	leaf, err := os.ReadFile(trusttest.New(t).Issue(trust.Client).Cert)
 	ofOther := append(leaf, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: other.Certificate().Raw})...)
-	if err := errors.Join(err, join.WriteSecret(l.path(), ofOther)); err != nil {
+	if err := errors.Join(err, join.WriteSecret(l.Path(), ofOther)); err != nil {
 		t.Fatal(err)
 	}
 	if err := l.checkFormerCluster(t.Context()); err != nil {
