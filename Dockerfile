@@ -8,7 +8,7 @@
 # buildah 1.28 also lacks BUILDPLATFORM, and rejects a literal "linux". It ignores this ARG, and accepts the empty result.
 ARG NATIVE=linux
 
-FROM --platform=${BUILDPLATFORM:-$NATIVE} golang:1.26 AS build
+FROM --platform=${BUILDPLATFORM:-$NATIVE} golang:1.27 AS build
 # The base image sets GOTOOLCHAIN=local, and a cached copy may have an older Go than go.mod requires.
 ENV GOTOOLCHAIN=auto
 WORKDIR /src
@@ -37,7 +37,7 @@ HEALTHCHECK --interval=10s --timeout=5s --start-period=1m CMD ["ashlar", "health
 ENTRYPOINT ["ashlar"]
 CMD ["server", "/data"]
 
-FROM --platform=${BUILDPLATFORM:-$NATIVE} golang:1.26 AS tools
+FROM --platform=${BUILDPLATFORM:-$NATIVE} golang:1.27 AS tools
 WORKDIR /src
 COPY deploy/minio deploy/minio
 COPY deploy/package/licenses deploy/package/

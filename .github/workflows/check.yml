@@ -20,7 +20,7 @@ jobs:
     timeout-minutes: 90
     # .ci/tools installs Debian's packages. Tests mount loop devices, and wait for the end of orphaned processes.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --volume /dev:/dev
     steps:
       - uses: actions/checkout@v7
@@ -30,7 +30,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v7
         with:
-          node-version: 22
+          node-version: 26
       - name: Check
         env:
           BASE: ${{ github.event.pull_request.base.sha }}

@@ -30,7 +30,7 @@ jobs:
       contents: read
     # The image ashlar-minio takes its programs from Debian's packages, and buildah needs to mount.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged
     steps:
       - uses: actions/checkout@v7

@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 360
     # The same as in check.yml.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --volume /dev:/dev
     env:
       # The default of ASHLAR_CHECKS_CACHE, and the fuzz corpus.
@@ -34,7 +34,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v7
         with:
-          node-version: 22
+          node-version: 26
       # .ci/tools would install it too late: a cache that was saved with zstd is not found without it.
       - name: Install zstd
         run: |

@@ -38,7 +38,7 @@ func TestSystems(t *testing.T) {
 func TestSystemsReportsBadSource(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
-		"go.mod":         "module example.com/bad\n\ngo 1.26\n",
+		"go.mod":         "module example.com/bad\n\ngo 1.27\n",
 		"all.go":         "package bad\n\nfunc Size() int { return free() + 1<<40 }\n",
 		"all_test.go":    "package bad\n\nfunc helper() { onlyLinux() }\n",
 		"free_linux.go":  "package bad\n\nfunc free() int { return 0 }\n\nfunc onlyLinux() {}\n",
