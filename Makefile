@@ -33,7 +33,7 @@ REPOSITORY ?= https://$(MODULE)
 SITE_URL   ?=
 
 # A module of its own, so that Ashlar does not depend on what it is compared with.
-PEERS := cmd/ashlar/internal/bench/peers
+PEERS := cmd/internal/bench/peers
 
 FUZZTIME ?= 10s
 SEEDS    ?= 2000
@@ -91,7 +91,7 @@ dist: ## archives, deb, rpm, images, the chart and checksums in dist/, for TARGE
 
 site: $(BIN)/site-tools/installed ## the manual and the help of all commands as a website in bin/site (needs Python)
 	rm -rf $(BIN)/manual $(BIN)/site
-	$(GO) run ./cmd/ashlar/internal/manual $(BIN)/manual "$(VERSION)" ""
+	$(GO) run ./cmd/ashlar/manual $(BIN)/manual "$(VERSION)" ""
 	$(BIN)/site-tools/bin/python deploy/site/build.py $(BIN)/manual/commands $(BIN)/site "$(REPOSITORY)" "$(or $(COMMIT),main)" "$(SITE_URL)"
 	rm -r $(BIN)/manual
 
@@ -186,10 +186,10 @@ soak: ## a year of life in SOAK (1h): mixed load, an upgrade and failures; the c
 scale: ## full sizes, with their times: cp and mv of 10 GiB and of 100,000 objects, 10,000 parts, rclone with the Go tree, 5,000 slow downloads, a second site, ten million blocks
 	$(RELEASE) -timeout 30m -run TestKillLeaderWithin ./integration
 	$(RELEASE) -timeout 30m -run 'TestManyParts|TestReadParts|TestPrograms/^rclone$$' ./client/s3
-	$(RELEASE) -timeout 3h ./integration/sites ./cmd/ashlar/internal/replicate
-	$(RELEASE) -timeout 30m -run TestSlowViewers ./cmd/ashlar/internal/server/gateway
-	$(RELEASE) -timeout 3h -v -run TestGrowth ./cmd/backup
-	$(RELEASE) -timeout 3h -run 'TestMemory|TestSpeedBesideRclone|TestYear' ./cmd/ashlar/internal/export ./integration/exports
+	$(RELEASE) -timeout 3h ./integration/sites ./cmd/internal/copy/replicate
+	$(RELEASE) -timeout 30m -run TestSlowViewers ./cmd/internal/server/gateway
+	$(RELEASE) -timeout 3h -v -run TestGrowth ./cmd/internal/recovery/backup
+	$(RELEASE) -timeout 3h -run 'TestMemory|TestSpeedBesideRclone|TestYear' ./cmd/internal/copy/export ./integration/exports
 
 many: ## one cluster of OBJECTS (10000000) gains metaservers, is restored and loses half, under writes; takes hours, and about 12 kB of TMPDIR for each object
 	$(RELEASE) -timeout 0 -run TestManyObjects ./integration/costs -many.objects $(OBJECTS)
@@ -218,7 +218,7 @@ bench: build ## measure six processes on loopback, and the machine in the same r
 	$(BIN)/ashlar bench --spawn --limits
 
 table: ## Ashlar, MinIO and SeaweedFS through S3, side by side; takes hours, or minutes with TABLE=--short
-	$(GO) build $(FLAGS) -o $(BIN)/ ./cmd/ashlar ./cmd/ashlar/internal/bench/table
+	$(GO) build $(FLAGS) -o $(BIN)/ ./cmd/ashlar ./cmd/internal/bench/table
 	tools=$$(.ci/tools table) && PATH="$$tools:$$PATH" $(BIN)/table --ashlar $(BIN)/ashlar $(TABLE)
 
 peers: ## compile the command that measures etcd and SeaweedFS for `ashlar bench --compare`

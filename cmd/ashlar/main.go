@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	_ "time/tzdata" // Without it, TZ is ignored where the system has no time zones, as in the container image.
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli"
+	"github.com/ashlar/ashlar/cmd/ashlar/cli"
+	"github.com/ashlar/ashlar/cmd/internal/app"
 )
 
 // The Makefile sets version and commit through linker flags. `git archive` fills in the commit placeholder; see

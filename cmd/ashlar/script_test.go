@@ -18,7 +18,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
+	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/localfs"
 )
 
 // writeRandom is the script command `random FILE BYTES SEED`, which writes random bytes.

@@ -1,6 +1,6 @@
 // Package madeup generates synthetic metadata for a large cluster. It applies real commits to a real table on disk,
 // with the write acknowledgements that 300 nodes would have given. Tests use it to show that work on the whole state
-// grows at most linearly. They count work, and only log times. TestGrowth in cmd/backup is such a test.
+// grows at most linearly. They count work, and only log times. TestGrowth in cmd/internal/recovery/backup is such a test.
 package madeup
 
 import (

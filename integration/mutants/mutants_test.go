@@ -19,8 +19,8 @@ var mutants = []struct{ file, function, result, pkg, test string }{
 	{"metaserver/state/bucket_gap.go", "FindBucketGap", "nil, nil", "client/s3", "TestUnfinishedForkIsNotShort"},
 	{"metaserver/state/bucket_gap.go", "findAbsence", "nil, nil", "client/s3", "TestMissingBucketIsNotEmpty"},
 	{"metaserver/state/bucket_gap.go", "findRunningReturn", "nil, nil", "metaserver/state", "TestBucketThatReturnsHasAGapUntilItsJobEnds"},
-	{"cmd/ashlar/internal/server/disks/memory.go", "refuseLeftBehind", "nil", "integration/server", "TestTheOldFolderOfAMovedStoreIsRefused"},
-	{"cmd/ashlar/internal/server/machine/mistyped.go", "refuseMistypedFolder", "nil", "integration/server", "TestAMistypedFolderWithTheSameKeyIsRefused"},
+	{"cmd/internal/server/disks/memory.go", "refuseLeftBehind", "nil", "integration/server", "TestTheOldFolderOfAMovedStoreIsRefused"},
+	{"cmd/internal/server/machine/mistyped.go", "refuseMistypedFolder", "nil", "integration/server", "TestAMistypedFolderWithTheSameKeyIsRefused"},
 	// A job is refused before it starts, or it ends whole.
 	{"metaserver/state/prefix_precheck.go", "guardPeaks", "nil", "metaserver/state", "TestPrecheckRefusesExactlyTheJobsThatFail"},
 }

@@ -24,7 +24,7 @@ var (
 // consoleRoutes reads the routes from the source, because only the command can import the console. It has no table of
 // effects: it acts as the key that has signed in.
 var consoleRoutes = sync.OnceValues(func() (routes [][]string, err error) {
-	files, err := filepath.Glob("../../cmd/ashlar/internal/console/*/*.go")
+	files, err := filepath.Glob("../../cmd/internal/console/*/*.go")
 	for _, file := range files {
 		if strings.HasSuffix(file, "_test.go") || filepath.Base(filepath.Dir(file)) == "web" { // that has the sign-in
 			continue

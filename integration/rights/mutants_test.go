@@ -30,8 +30,8 @@ var mutants = []mutant{
 	{"protocol/access/binding.go", "isBoundTo", "true", nameIsNoIdentity, []step{(*story).reuseBucketName}},
 	{"metaserver/state/identity_names.go", "WasNameUsed", "false, nil", nameIsNoIdentity, []step{(*story).reuseUserName, (*story).reuseRoleName}},
 	{"metaserver/state/key_former.go", "retireSecret", "", takenIsGone, []step{(*story).startWithOldSecret}},
-	{"cmd/ashlar/internal/apply/first_key.go", "planFormerFirstKeys", "nil", takenIsGone, []step{(*story).changeSecret}},
-	{"cmd/ashlar/internal/server/machine/login.go", "revokeFormerLogins", "nil", takenIsGone, []step{(*story).swapDisk}},
+	{"cmd/internal/setup/apply/first_key.go", "planFormerFirstKeys", "nil", takenIsGone, []step{(*story).changeSecret}},
+	{"cmd/internal/server/machine/login.go", "revokeFormerLogins", "nil", takenIsGone, []step{(*story).swapDisk}},
 	{"metaserver/api/authz_fork.go", "protectPublication", "nil", copyIsNoMoreOpen, []step{(*story).publishSnapshot}},
 }
 

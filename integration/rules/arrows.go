@@ -14,19 +14,19 @@ type room struct {
 	may []string
 }
 
-const program = "cmd/ashlar/internal/"
+const program = "cmd/internal/"
 
 func withSDK(more ...string) []string { return append(more, "protocol/...", "client/...") }
 
 func inCLI(more ...string) []string {
 	return withSDK(append(more,
-		program+"app", program+"apply", program+"bucketsetting", program+"cli/cmdutil", program+"config", program+"keyfile",
-		program+"bandwidth", program+"literal", program+"query", program+"report", program+"terminal", program+"transfer/...",
+		program+"app", program+"setup/apply", program+"setup/bucketsetting", "cmd/ashlar/cli/cmdutil", program+"app/config", program+"app/keyfile",
+		program+"app/bandwidth", program+"app/literal", program+"report/query", program+"report", program+"app/terminal", program+"copy/transfer/...",
 	)...)
 }
 
 func inConsole(more ...string) []string {
-	return withSDK(append(more, program+"console/web", program+"bucketsetting", program+"report")...)
+	return withSDK(append(more, program+"console/web", program+"setup/bucketsetting", program+"report")...)
 }
 
 // rooms lists the folders of the tree. The first match counts, so inner folders come
@@ -34,47 +34,47 @@ func inConsole(more ...string) []string {
 var rooms = []room{
 	// The command. Only cli knows all three products, and only main and the manual know cli.
 	// The groups of commands share code only through cmdutil.
-	{program + "cli/cmdutil", inCLI("metaserver/...", "cmd/internal/spill", program+"export", program+"export/target", program+"server/...", program+"spell")},
-	{program + "cli/serve", inCLI("blockserver/...", "metaserver/...", "cmd/backup", program+"console/...", program+"miniomode", program+"movein",
-		program+"movestatus", program+"server/...")},
-	{program + "cli/object", inCLI()},
-	{program + "cli/bucket", inCLI(program+"bucketsetting/website", program+"estimate", program+"spell", program+"export/...", program+"foldersize", program+"minioimport", program+"miniomode", program+"movein",
-		program+"replicate", program+"server", program+"server/disks")},
-	{program + "cli/access", inCLI("metaserver/...", program+"identitysetting", program+"server/...")},
-	{program + "cli/cluster", inCLI(
-		"blockserver/...", "metaserver/...", "cmd/backup", "cmd/inventory",
-		program+"bench", program+"blockmap", program+"encryptcluster", program+"drill", program+"giveup", program+"heal",
+	{"cmd/ashlar/cli/cmdutil", inCLI("metaserver/...", program+"app/spill", program+"copy/export", program+"copy/export/target", program+"server/...", program+"app/spell")},
+	{"cmd/ashlar/cli/serve", inCLI("blockserver/...", "metaserver/...", program+"recovery/backup", program+"console/...", program+"minio/miniomode", program+"minio/movein",
+		program+"report/movestatus", program+"server/...")},
+	{"cmd/ashlar/cli/object", inCLI()},
+	{"cmd/ashlar/cli/bucket", inCLI(program+"setup/bucketsetting/website", program+"copy/estimate", program+"app/spell", program+"copy/export/...", program+"report/foldersize", program+"minio/minioimport", program+"minio/miniomode", program+"minio/movein",
+		program+"copy/replicate", program+"server", program+"server/disks")},
+	{"cmd/ashlar/cli/access", inCLI("metaserver/...", program+"setup/identitysetting", program+"server/...")},
+	{"cmd/ashlar/cli/cluster", inCLI(
+		"blockserver/...", "metaserver/...", program+"recovery/backup", program+"recovery/inventory",
+		program+"bench", program+"report/blockmap", program+"recovery/encryptcluster", program+"recovery/drill", program+"recovery/giveup", program+"copy/heal",
 		program+"server/control", program+"server/diagnosis", program+"server/doctor", program+"server/monitor",
 		program+"server/disks", program+"server/ports", program+"server/rebuild", program+"server/repair", program+"server/role",
 	)},
-	{program + "cli", withSDK(program+"app", program+"cli/...", program+"config", program+"spell")},
-	{program + "manual", withSDK(program+"app", program+"cli")},
-	{program + "app", withSDK(program+"config", program+"keyfile", program+"terminal")},
-	{program + "bench", withSDK("metaserver/authority", program+"bench/...", program+"keyfile")},
-	{program + "export/target", []string{"protocol"}},
-	{program + "export/lastrun", withSDK(program + "export/target")},
-	{program + "export/restore", withSDK(program+"export", program+"query", program+"replicate")},
-	{program + "export", withSDK("cmd/internal/spill", program+"export/lastrun", program+"export/target")},
-	{program + "encryptcluster", withSDK("metaserver", "metaserver/state")},
-	{program + "drill", withSDK("cmd/backup", "cmd/internal/spill", "cmd/inventory", "metaserver/authority", "metaserver/replica/sealed", "metaserver/state")},
-	{program + "estimate", withSDK("blockserver/store/blockfile", "metaserver/state", program+"terminal", program+"transfer/...")},
-	{program + "giveup", withSDK()},
-	{program + "heal", withSDK("blockserver/store/...", program+"export")},
-	{program + "replicate", withSDK(program+"heal", program+"identitysetting", program+"transfer")},
-	{program + "minioimport", withSDK(program + "apply")},
-	{program + "miniomode", withSDK(program+"apply", program+"keyfile", program+"minioimport", program+"movein", program+"server/disks", program+"server/ports")},
-	{program + "movein", withSDK("blockserver/durable", "blockserver/store", "metaserver/state/...", program+"minioimport", program+"movestatus", program+"server/disks")},
-	{program + "movestatus", []string{"protocol/pb"}},
-	{program + "transfer/localfs", withSDK(program+"app", program+"transfer/filter")},
-	{program + "transfer/filter", withSDK()},
-	{program + "transfer/location", withSDK()},
-	{program + "transfer", withSDK(program+"app", program+"terminal", program+"transfer/...")},
-	{program + "terminal", []string{"protocol"}},
+	{"cmd/ashlar/cli", withSDK(program+"app", "cmd/ashlar/cli/...", program+"app/config", program+"app/spell")},
+	{"cmd/ashlar/manual", withSDK(program+"app", "cmd/ashlar/cli")},
+	{program + "app", withSDK(program+"app/config", program+"app/keyfile", program+"app/terminal")},
+	{program + "bench", withSDK("metaserver/authority", program+"bench/...", program+"app/keyfile")},
+	{program + "copy/export/target", []string{"protocol"}},
+	{program + "copy/export/lastrun", withSDK(program + "copy/export/target")},
+	{program + "copy/export/restore", withSDK(program+"copy/export", program+"report/query", program+"copy/replicate")},
+	{program + "copy/export", withSDK(program+"app/spill", program+"copy/export/lastrun", program+"copy/export/target")},
+	{program + "recovery/encryptcluster", withSDK("metaserver", "metaserver/state")},
+	{program + "recovery/drill", withSDK(program+"recovery/backup", program+"app/spill", program+"recovery/inventory", "metaserver/authority", "metaserver/replica/sealed", "metaserver/state")},
+	{program + "copy/estimate", withSDK("blockserver/store/blockfile", "metaserver/state", program+"app/terminal", program+"copy/transfer/...")},
+	{program + "recovery/giveup", withSDK()},
+	{program + "copy/heal", withSDK("blockserver/store/...", program+"copy/export")},
+	{program + "copy/replicate", withSDK(program+"copy/heal", program+"setup/identitysetting", program+"copy/transfer")},
+	{program + "minio/minioimport", withSDK(program + "setup/apply")},
+	{program + "minio/miniomode", withSDK(program+"setup/apply", program+"app/keyfile", program+"minio/minioimport", program+"minio/movein", program+"server/disks", program+"server/ports")},
+	{program + "minio/movein", withSDK("blockserver/durable", "blockserver/store", "metaserver/state/...", program+"minio/minioimport", program+"report/movestatus", program+"server/disks")},
+	{program + "report/movestatus", []string{"protocol/pb"}},
+	{program + "copy/transfer/localfs", withSDK(program+"app", program+"copy/transfer/filter")},
+	{program + "copy/transfer/filter", withSDK()},
+	{program + "copy/transfer/location", withSDK()},
+	{program + "copy/transfer", withSDK(program+"app", program+"app/terminal", program+"copy/transfer/...")},
+	{program + "app/terminal", []string{"protocol"}},
 
 	// The server, and the tools that work on its machine. It knows no flags, and only its top serves the console.
 	{
 		program + "server/machine",
-		withSDK("blockserver/...", "metaserver/...", "cmd/backup", program+"apply", program+"encryptcluster", program+"giveup",
+		withSDK("blockserver/...", "metaserver/...", program+"recovery/backup", program+"setup/apply", program+"recovery/encryptcluster", program+"recovery/giveup",
 			program+"server/disks", program+"server/ports", program+"server/repair",
 			program+"server/diagnosis", program+"server/lostlines", program+"server/monitor", program+"server/peers",
 			program+"server/recovery"),
@@ -82,11 +82,11 @@ var rooms = []room{
 	{
 		program + "server/monitor",
 		withSDK("blockserver/durable", "metaserver", "metaserver/replica",
-			program+"movestatus", program+"server/aside", program+"server/control", program+"server/diagnosis", program+"server/disks", program+"server/ports", program+"server/repair"),
+			program+"report/movestatus", program+"server/aside", program+"server/control", program+"server/diagnosis", program+"server/disks", program+"server/ports", program+"server/repair"),
 	},
 	{
 		program + "server/repair",
-		withSDK("blockserver/store", "metaserver/...", "cmd/backup", "cmd/inventory", program+"lossreport", program+"server/disks", program+"server/ports"),
+		withSDK("blockserver/store", "metaserver/...", program+"recovery/backup", program+"recovery/inventory", program+"recovery/lossreport", program+"server/disks", program+"server/ports"),
 	},
 	{program + "server/disks", withSDK("blockserver/durable", "blockserver/store", "metaserver", "metaserver/replica", program+"server/ports")},
 	{
@@ -96,12 +96,12 @@ var rooms = []room{
 	},
 	{
 		program + "server/service",
-		withSDK("blockserver/durable", program+"app", program+"config", program+"terminal", program+"server/control", program+"server/diagnosis",
+		withSDK("blockserver/durable", program+"app", program+"app/config", program+"app/terminal", program+"server/control", program+"server/diagnosis",
 			program+"server/disks", program+"server/monitor", program+"server/ports", program+"server/role"),
 	},
 	{
 		program + "server/rebuild",
-		withSDK("metaserver/replica/sealed", "cmd/backup", "cmd/inventory", program+"app", program+"lossreport", program+"server/disks", program+"server/ports"),
+		withSDK("metaserver/replica/sealed", program+"recovery/backup", program+"recovery/inventory", program+"app", program+"recovery/lossreport", program+"server/disks", program+"server/ports"),
 	},
 	{
 		program + "server/doctor",
@@ -111,7 +111,7 @@ var rooms = []room{
 	{program + "server/ports", []string{"protocol"}},
 	{program + "server/aside", nil},
 	{program + "server/control", []string{"protocol"}},
-	{program + "server/diagnosis", withSDK(program+"movestatus", program+"server/aside")},
+	{program + "server/diagnosis", withSDK(program+"report/movestatus", program+"server/aside")},
 	{program + "server/gateway", withSDK()},
 	{program + "server/notify", []string{"protocol", "protocol/pb"}},
 	{program + "server/peers", withSDK()},
@@ -119,49 +119,49 @@ var rooms = []room{
 	{program + "server/lostlines", nil},
 	{
 		program + "server/recovery",
-		withSDK("metaserver/state", "cmd/backup", "cmd/inventory", program+"giveup",
+		withSDK("metaserver/state", program+"recovery/backup", program+"recovery/inventory", program+"recovery/giveup",
 			program+"server/disks", program+"server/ports", program+"server/repair"),
 	},
-	{program + "server", withSDK("blockserver", "metaserver", "metaserver/api/admin", program+"apply", program+"console", program+"console/overview", program+"console/web", program+"giveup",
-		program+"movestatus", program+"server/...")},
+	{program + "server", withSDK("blockserver", "metaserver", "metaserver/api/admin", program+"setup/apply", program+"console", program+"console/overview", program+"console/web", program+"recovery/giveup",
+		program+"report/movestatus", program+"server/...")},
 
 	// The console. It knows nothing of the server, and its sections meet only in web.
-	{program + "console/web", withSDK(program+"bucketsetting", program+"literal", program+"report")},
+	{program + "console/web", withSDK(program+"setup/bucketsetting", program+"app/literal", program+"report")},
 	{program + "console/audit", inConsole()},
-	{program + "console/browse", inConsole(program+"foldersize", program+"query", program+"transfer")},
-	{program + "console/bucketsettings", inConsole(program+"apply", program+"literal")},
-	{program + "console/cluster", inConsole("metaserver", "metaserver/api/survival", "metaserver/dispatch/health", "metaserver/state", program+"giveup", program+"replicate")},
-	{program + "console/explain", inConsole("metaserver/api", "metaserver/api/survival", program+"blockmap")},
-	{program + "console/identity", inConsole(program + "identitysetting")},
-	{program + "console/keys", inConsole(program+"apply", program+"literal")},
-	{program + "console/load", inConsole(program + "identitysetting")},
+	{program + "console/browse", inConsole(program+"report/foldersize", program+"report/query", program+"copy/transfer")},
+	{program + "console/bucketsettings", inConsole(program+"setup/apply", program+"app/literal")},
+	{program + "console/cluster", inConsole("metaserver", "metaserver/api/survival", "metaserver/dispatch/health", "metaserver/state", program+"recovery/giveup", program+"copy/replicate")},
+	{program + "console/explain", inConsole("metaserver/api", "metaserver/api/survival", program+"report/blockmap")},
+	{program + "console/identity", inConsole(program + "setup/identitysetting")},
+	{program + "console/keys", inConsole(program+"setup/apply", program+"app/literal")},
+	{program + "console/load", inConsole(program + "setup/identitysetting")},
 	{program + "console/overview", inConsole()},
 	{program + "console/consoletest", withSDK("integration/oidctest", "integration/wait", program+"console/...")},
 	{program + "console", withSDK(program + "console/...")},
 
 	// What they share.
 	{
-		program + "apply", withSDK("metaserver/api/findings", program+"bucketsetting", program+"config",
-			program+"identitysetting", program+"keyfile", program+"report", program+"spell", program+"literal"),
+		program + "setup/apply", withSDK("metaserver/api/findings", program+"setup/bucketsetting", program+"app/config",
+			program+"setup/identitysetting", program+"app/keyfile", program+"report", program+"app/spell", program+"app/literal"),
 	},
-	{program + "identitysetting", withSDK(program+"bandwidth", program+"bucketsetting", program+"report", program+"literal")},
-	{program + "blockmap", withSDK(program + "report")},
-	{program + "lossreport", []string{"protocol", "cmd/backup", "cmd/inventory"}},
-	{program + "report", withSDK("metaserver/api/findings", program+"movestatus", program+"spell")},
-	{program + "config", withSDK(program+"spell", program+"literal")},
-	{program + "bucketsetting", withSDK(program + "report")},
-	{program + "foldersize", withSDK()},
-	{program + "keyfile", withSDK()},
-	{program + "query", withSDK(program + "app")},
-	{program + "bandwidth", []string{"protocol"}},
-	{program + "literal", []string{"protocol", "protocol/access"}},
-	{program + "spell", nil},
-	{"cmd/ashlar/internal", nil},
+	{program + "setup/identitysetting", withSDK(program+"app/bandwidth", program+"setup/bucketsetting", program+"report", program+"app/literal")},
+	{program + "report/blockmap", withSDK(program + "report")},
+	{program + "recovery/lossreport", []string{"protocol", program + "recovery/backup", program + "recovery/inventory"}},
+	{program + "report", withSDK("metaserver/api/findings", program+"report/movestatus", program+"app/spell")},
+	{program + "app/config", withSDK(program+"app/spell", program+"app/literal")},
+	{program + "setup/bucketsetting", withSDK(program + "report")},
+	{program + "report/foldersize", withSDK()},
+	{program + "app/keyfile", withSDK()},
+	{program + "report/query", withSDK(program + "app")},
+	{program + "app/bandwidth", []string{"protocol"}},
+	{program + "app/literal", []string{"protocol", "protocol/access"}},
+	{program + "app/spell", nil},
+	{"cmd/internal", nil},
 
-	{"cmd/ashlar", withSDK(program+"app", program+"cli")},
-	{"cmd/backup", withSDK("metaserver/...", "cmd/internal/spill", "cmd/inventory")},
-	{"cmd/inventory", withSDK("blockserver/store/...", "cmd/internal/spill")},
-	{"cmd/internal/spill", []string{"protocol", "metaserver/state", "metaserver/table"}},
+	{"cmd/ashlar", withSDK(program+"app", "cmd/ashlar/cli")},
+	{program + "recovery/backup", withSDK("metaserver/...", program+"app/spill", program+"recovery/inventory")},
+	{program + "recovery/inventory", withSDK("blockserver/store/...", program+"app/spill")},
+	{program + "app/spill", []string{"protocol", "metaserver/state", "metaserver/table"}},
 	{"cmd", withSDK()},
 	{"integration", []string{"..."}},
 	{"client/embedded", []string{"protocol", "protocol/trust", "blockserver/...", "metaserver/...", "client/s3/adoption"}},
@@ -283,7 +283,7 @@ var owners = map[string][]string{
 var topLayer = []string{"cmd", "integration", "client/ashlartest", "client/embedded", "client/s3/adoption"}
 
 // testHelpers may be imported only by tests and by each other.
-var testHelpers = []string{"integration", "internal/minio/miniofolder/miniotest", "cmd/ashlar/internal/console/consoletest"}
+var testHelpers = []string{"integration", "internal/minio/miniofolder/miniotest", "cmd/internal/console/consoletest"}
 
 // CheckArrows finds imports that point up or sideways, folders that are not in rooms, and
 // libraries used outside their owner. Tests may also import the top layer and the other

@@ -1,0 +1,187 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/server/peers"
+	"github.com/ashlar/ashlar/cmd/internal/server/ports"
+	"github.com/ashlar/ashlar/internal/security/atrest"
+	"github.com/ashlar/ashlar/internal/text/textfile"
+	"github.com/ashlar/ashlar/metaserver"
+	"github.com/ashlar/ashlar/metaserver/api/admin"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/trust"
+	"github.com/ashlar/ashlar/protocol/trust/join"
+)
+
+// LoginCommand returns `ashlar login`.
+func LoginCommand(a *app.App) *cobra.Command {
+	var token, role, dir, secretFile, save string
+	var keys cmdutil.KeyFlags
+	cmd := &cobra.Command{
+		Use:   "login ADMIN-ADDRESS (--token TOKEN | --dir DIR | --cluster-secret-file FILE)",
+		Short: "Log in to a cluster from another machine, with a join token",
+		Long: "login gets a certificate from a metaserver and stores it in your configuration folder. All later\n" +
+			"commands use it, and the cluster that it belongs to, unless --endpoints or --tls-cert name another.\n" +
+			"It is valid for 30 days. Commands and programs that use it renew it automatically.\n\n" +
+			"On the machine of a metaserver, you need no token: give --dir with the folder of that\n" +
+			"metaserver, which only its user can read.\n\n" +
+			"If the servers run with --peers, their shared secret can replace the token, as for a job in Kubernetes.\n" +
+			"The address is then a list of hosts as in --peers, and the role is admin.",
+		Example: "  ashlar login 10.0.0.1:7430 --token ashlar-join.…\n  ashlar login 10.0.0.1:7430 --dir /srv/meta\n" +
+			"  ashlar login host1,host2,host3 --cluster-secret-file secret",
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case token == "" && dir == "" && secretFile == "":
+				return protocol.Errorf(protocol.InvalidArgument,
+					"name a join token with --token, or with --dir the folder of a metaserver on this machine, or with --cluster-secret-file the secret of --peers")
+			case role == trust.Metrics.String() && save == "":
+				return protocol.Errorf(protocol.InvalidArgument, "a certificate with the role metrics is only for Prometheus; name a file for it with --save")
+			case cmd.Flags().Changed("token"):
+				dir, secretFile = "", "" // the environment may have them
+			}
+			if save != "-" {
+				if err := a.CheckLoginPlace(save); err != nil {
+					return err
+				}
+			}
+			var f *join.File
+			var err error
+			switch {
+			case secretFile != "":
+				f, err = loginWithSecret(cmd.Context(), args[0], role, secretFile)
+			case dir != "":
+				f, err = loginWithFolder(cmd.Context(), a, args[0], role, dir, keys)
+			default:
+				f, err = getLogin(cmd.Context(), args, token, role)
+			}
+			switch {
+			case err != nil:
+			case save == "-":
+				return printLogin(a, f)
+			case save != "":
+				err = f.Save(save)
+			default:
+				err = a.SaveLogin(f)
+			}
+			if err != nil {
+				return err
+			}
+			if a.Screen.JSON {
+				return a.Screen.PrintJSON(map[string]any{"cluster": f.Cluster.String(), "endpoints": f.Servers.Client})
+			}
+			a.Screen.Printf("logged in to cluster %s\n", f.Cluster)
+			return nil
+		},
+	}
+	cmd.Flags().StringVar(&token, "token", "", "join `token` of the role in --role")
+	cmd.Flags().StringVar(&role, "role", trust.Admin.String(), "`role` in the certificate: admin, client or metrics; a token has to be for the same one")
+	cmd.Flags().StringVar(&dir, "dir", "", "`folder` of a metaserver on this machine, instead of a token")
+	cmd.Flags().StringVar(&save, "save", "", "store the certificate in this `file` instead, for Prometheus or `ashlar replicate --from-login`; - prints it")
+	cmd.Flags().StringVar(&secretFile, "cluster-secret-file", "", "`file` with the secret of the servers' --peers, instead of a token")
+	keys.Add(cmd)
+	cmd.MarkFlagsMutuallyExclusive("token", "dir", "cluster-secret-file")
+	return cmd
+}
+
+func printLogin(a *app.App, f *join.File) error {
+	text, err := f.PEM()
+	if err == nil {
+		_, err = a.Out.Write(text)
+	}
+	return err
+}
+
+func getLogin(ctx context.Context, addresses []string, token, role string) (*join.File, error) {
+	t, err := join.ParseToken(token)
+	if err != nil {
+		return nil, err
+	}
+	key, err := join.NewKey()
+	if err != nil {
+		return nil, err
+	}
+	return join.Enroll(ctx, addresses, t, key, join.Request{Role: role})
+}
+
+// loginWithSecret gets its join token as a new machine does.
+func loginWithSecret(ctx context.Context, hosts, role, secretFile string) (*join.File, error) {
+	if role != trust.Admin.String() {
+		return nil, protocol.Errorf(protocol.InvalidArgument, "the cluster secret gives only the role admin; for %s, use a token", protocol.Quote(role))
+	}
+	secret, err := textfile.Read(secretFile)
+	if err != nil {
+		return nil, protocol.Errorf(protocol.InvalidArgument, "--cluster-secret-file: %w", err)
+	}
+	self, _ := os.Hostname() // only for the server's log
+	cfg := peers.Config{Self: self, Secret: strings.TrimSpace(string(secret))}
+	for host := range strings.SplitSeq(hosts, ",") {
+		address, err := peers.Address(host, ports.DefaultPeer)
+		if err != nil {
+			return nil, err
+		}
+		cfg.Peers = append(cfg.Peers, address)
+	}
+	invitation, err := peers.RequestInvitation(ctx, cfg)
+	if err != nil {
+		return nil, err
+	}
+	return getLogin(ctx, invitation.Admin, invitation.Token, role)
+}
+
+// loginWithFolder creates a join token and logs in with it. To be allowed to create the token, it authenticates with a
+// certificate from the CA in the metaserver's data folder.
+func loginWithFolder(ctx context.Context, a *app.App, addr, role, dir string, keys cmdutil.KeyFlags) (*join.File, error) {
+	loaded, err := keys.Load(ctx, a)
+	if err != nil {
+		return nil, err
+	}
+	f, err := metaserver.Folder{Dir: dir, Keys: loaded}.IssueAdmin()
+	if err != nil {
+		return nil, err
+	}
+	tmp, err := os.MkdirTemp(cmdutil.DefaultScratch(), "ashlar-login-*")
+	if err != nil {
+		return nil, protocol.Errorf(protocol.Disk, "%w", err)
+	}
+	defer func() { _ = os.RemoveAll(tmp) }()
+	path, inMemory := filepath.Join(tmp, join.FileName), atrest.NewKey()
+	if err := f.SaveSealed(path, inMemory); err != nil {
+		return nil, err
+	}
+	source, err := trust.OpenFiles(join.SealedNames(path, inMemory), nil)
+	if err != nil {
+		return nil, err
+	}
+	c := admin.NewTLSClient(protocol.ID{}, source)
+	defer c.Close()
+	h, err := c.Hello(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	created, err := c.CreateToken(ctx, cmp.Or(h.LeaderAdmin, addr), admin.NewToken{Role: role, KeepMs: uint64(time.Minute.Milliseconds()), Uses: 1})
+	if err != nil {
+		return nil, err
+	}
+	return getLogin(ctx, []string{addr}, created.Token, role)
+}
+
+// LogoutCommand returns `ashlar logout`.
+func LogoutCommand(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Use: "logout", Short: "Log out: delete the certificate that login has stored", Args: cobra.NoArgs,
+		Long:    "logout deletes the certificate in your configuration folder. Copies of it stay valid, and can be\nrenewed. `ashlar certificate revoke` invalidates them. Without a login of your own, it deletes the one that\n`ashlar server` has left, until its next start.",
+		Example: "  ashlar logout",
+		RunE:    func(*cobra.Command, []string) error { return a.RemoveLogin() },
+	}
+}

@@ -1,0 +1,54 @@
+package bucket
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/setup/apply"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// parsePolicyFlag reads --policy. The metaservers check the policy.
+func parsePolicyFlag(value string, change *client.BucketChange) error {
+	text, err := apply.ReadPolicy(value)
+	if change.Settings == nil {
+		change.Settings = &client.Settings{}
+	}
+	*change.Settings = append(*change.Settings, client.PolicySetting(text))
+	return err
+}
+
+// warnOfBucketPolicy prints the warnings of the policy that a change stores.
+func warnOfBucketPolicy(a *app.App, bucket string, change client.BucketChange) {
+	if change.Settings != nil {
+		for _, s := range *change.Settings {
+			if s.Kind == pb.SettingKind_SETTING_KIND_POLICY {
+				cmdutil.PrintWarnings(a, apply.WarnOfBucketPolicy(string(s.Value), bucket))
+			}
+		}
+	}
+}
+
+func bucketPolicyCommand(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Use: "policy BUCKET", Short: "Print the policy of a bucket", Args: cobra.ExactArgs(1),
+		Long:    "policy prints the bucket policy as it was stored. `ashlar bucket set --policy` replaces or removes it.",
+		Example: "  ashlar bucket policy docs > docs.json",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
+				text, err := c.BucketPolicy(cmd.Context(), cmdutil.BucketArgument(args))
+				if err == nil && text == "" {
+					err = protocol.Errorf(protocol.NotFound, "bucket %s has no policy; `ashlar bucket set %[1]s --policy FILE` sets one",
+						cmdutil.BucketArgument(args))
+				}
+				if err == nil {
+					cmdutil.PrintPolicy(a, text)
+				}
+				return err
+			})
+		},
+	}
+}

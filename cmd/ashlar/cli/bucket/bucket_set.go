@@ -1,0 +1,140 @@
+package bucket
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/app/config"
+	"github.com/ashlar/ashlar/cmd/internal/report"
+	"github.com/ashlar/ashlar/cmd/internal/setup/bucketsetting"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+func bindBucketFlags(cmd *cobra.Command) {
+	for _, s := range bucketsetting.All {
+		if s.IsSwitch {
+			cmd.Flags().Bool(s.Name, false, s.Help)
+		} else {
+			cmd.Flags().String(s.Name, "", s.Help)
+		}
+	}
+	cmd.Flags().String("policy", "", "`file` with the bucket policy in S3's JSON, or none")
+	cmdutil.RefuseSecondPolicy(cmd)
+	cmd.Flags().Bool("accept-zone-loss", false, "allow an erasure code that does not survive the loss of a zone")
+}
+
+// parseBucketFlags reads the flags. An empty value on the command line is an error; an empty
+// value from the environment or the configuration file is ignored.
+func parseBucketFlags(a *app.App, cmd *cobra.Command, bucket string) (change client.BucketChange, err error) {
+	parse := func(name string, add func(string, *client.BucketChange) error) error {
+		flag := cmd.Flags().Lookup(name)
+		if input := flag.Value.String(); input != flag.DefValue || config.IsGiven(cmd, name) {
+			if err := add(input, &change); err != nil {
+				return protocol.Errorf(protocol.InvalidArgument, "--%s must be %w", name, err)
+			}
+		}
+		return nil
+	}
+	for _, s := range bucketsetting.All {
+		if err := parse(s.Name, s.ParseFlag); err != nil {
+			return change, err
+		}
+	}
+	if err := parse("policy", parsePolicyFlag); err != nil {
+		return change, err
+	}
+	warnOfBucketPolicy(a, bucket, change)
+	change.AcceptZoneLoss, err = cmd.Flags().GetBool("accept-zone-loss")
+	return change, err
+}
+
+func bucketSetCommand(a *app.App) *cobra.Command {
+	var ifVersion string
+	cmd := &cobra.Command{
+		Use:   "set BUCKET",
+		Short: "Change the settings of a bucket",
+		Long: "set changes the settings that you give and keeps the others.\n\n" +
+			"--trash sets how long the bucket keeps objects that are deleted or overwritten from now on.\n" +
+			"Objects that are already in the trash keep their date; `ashlar trash empty` deletes them earlier.\n\n" +
+			"--copies applies to objects that are stored from now on: each of their blocks gets that many\n" +
+			"copies, on different blockservers. Existing objects keep their replication factor until you run\n" +
+			"`ashlar bucket renew`. A block that several objects share gets the highest number that any of them\n" +
+			"asks for.\n\n" +
+			"--code 6+3 stores stripes of 6 data shards and 3 parity shards: 1.5 times their size, and any 3 nodes may\n" +
+			"be lost. Without --code-writes, blocks are written as copies, and erasure coded after the time of\n" +
+			"`ashlar gc set --code-after`. auto chooses the cheapest erasure code that is as safe as the copies.\n" +
+			"The cluster converts the existing objects too, in the background; `ashlar status` shows the progress.\n" +
+			"off or --copies turns erasure coding off, and replicates them again.\n\n" +
+			"--code-writes on enables write-time stripes: gateways send each block of a large object once, with its\n" +
+			"parity. Then no copies are written first, except for the ends of objects and small objects. With it,\n" +
+			"auto prefers 2, 4 or 8 data blocks, which parts of 8 MiB fill.\n\n" +
+			"--versioning enabled keeps every version of an object that is overwritten or deleted from now on;\n" +
+			"`ashlar ls --versions` lists them. With suspended, existing versions stay and no more are kept.\n\n" +
+			"--quota and --quota-objects limit the total that `ashlar du` shows, with noncurrent versions, the\n" +
+			"trash and multipart uploads. Only growth is refused, so a quota may be below the current total.\n\n" +
+			"--block-size overrides the cluster's block size for new objects. Larger blocks need less metadata,\n" +
+			"but transfers need more memory. Only blocks of the same size are deduplicated.\n\n" +
+			"--compression off saves CPU time on compressible data, and better saves space. Blocks that are\n" +
+			"already stored are not compressed again.\n\n" +
+			"--cut by-content uses content-defined chunking for new objects, also for S3 clients. An\n" +
+			"archive or a dump then shares most blocks with its previous version, although its bytes have shifted. It\n" +
+			"needs up to ten times the metadata. Content that the client compresses or encrypts gains nothing.\n\n" +
+			"--lock lets object versions be locked; see `ashlar lock`. --retention locks every new version for\n" +
+			"that time. In compliance mode nobody can delete it earlier, so try governance first.\n\n" +
+			"--snapshots takes a snapshot now, and then at an interval. It keeps the newest ones (last), and the\n" +
+			"first of each of the last hours, days and weeks, and deletes the others that it has taken. Without\n" +
+			"every, the interval is the shortest of these periods. off leaves the snapshots that exist.\n\n" +
+			"--website also takes redirect=https://HOST, or the JSON of `aws s3api put-bucket-website` with\n" +
+			"routing rules. It makes nothing public: that takes a policy or ACLs. See `ashlar website`.\n\n" +
+			"--owner gives the bucket to the keys of another owner. Its access control lists stay as they are.",
+		Example: "  ashlar bucket set docs --trash 7d\n  ashlar bucket set docs --trash off\n" +
+			"  ashlar bucket set cache --copies 1\n  ashlar bucket set ledger --copies 5 --trash 30d\n  ashlar bucket set ledger --copies default\n" +
+			"  ashlar bucket set photos --code 6+3\n  ashlar bucket set backups --code auto --code-writes on\n  ashlar bucket set dumps --cut by-content",
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			change, err := parseBucketFlags(a, cmd, cmdutil.BucketArgument(args))
+			if err != nil {
+				return err
+			}
+			if change == (client.BucketChange{}) {
+				return refuseNoChange()
+			}
+			var conditions []client.Option
+			if ifVersion != "" {
+				expected, err := protocol.ParseVersion(ifVersion)
+				if err != nil {
+					return err
+				}
+				conditions = append(conditions, client.IfVersion(expected))
+			}
+			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
+				wasAbsent, question := report.CheckAbsent(cmd.Context(), c, cmdutil.BucketArgument(args))
+				noteDropped := readReplaced(cmd.Context(), a, c, cmdutil.BucketArgument(args), change)
+				b, err := c.SetBucket(cmd.Context(), cmdutil.BucketArgument(args), change, conditions...)
+				if err != nil {
+					return err
+				}
+				noteDropped()
+				if wasAbsent {
+					defer a.Screen.Notef("ashlar: warning: there was no bucket %s, so these settings are for a new bucket%s", b.Name, question)
+				}
+				return printChangedBucket(cmd.Context(), a, c, b, change)
+			})
+		},
+	}
+	bindBucketFlags(cmd)
+	cmd.Flags().StringVar(&ifVersion, "if-version", "", "only if the settings still have this `version`, as bucket show prints it; 0.0 if it prints none")
+	return cmd
+}
+
+func refuseNoChange() error {
+	var names []string
+	for _, s := range bucketsetting.All {
+		names = append(names, "--"+s.Name)
+	}
+	return protocol.Errorf(protocol.InvalidArgument, "nothing to change; give one of %s", strings.Join(append(names, "--policy"), ", "))
+}

@@ -1,0 +1,262 @@
+package bucket
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/app/terminal"
+	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/location"
+	"github.com/ashlar/ashlar/cmd/internal/report"
+	"github.com/ashlar/ashlar/cmd/internal/report/query"
+	"github.com/ashlar/ashlar/internal/backup/carry"
+	"github.com/ashlar/ashlar/internal/backup/pointintime"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+type restoreFlags struct {
+	keepNew, noUndo, noWait, dryRun bool
+}
+
+func snapshotRestoreCommand(a *app.App) *cobra.Command {
+	var f restoreFlags
+	cmd := &cobra.Command{
+		Use:   "restore BUCKET[/FOLDER] MOMENT",
+		Short: "Restore a bucket or a folder to a snapshot or a point in time",
+		Long: "restore brings back the objects that were changed or deleted since MOMENT, and deletes those created\n" +
+			"since. It changes only metadata. First it takes a snapshot of the current state; restore that one to\n" +
+			"undo it. In a bucket with versioning or object lock, it only adds versions and delete markers.\n\n" +
+			"A deleted bucket comes back while its trash covers MOMENT: with its owner, its settings, and the\n" +
+			"versions that it had then, with their ids and dates.\n\n" +
+			"A restore that does not fit into a quota is refused before it changes anything.\n" +
+			"The cluster does the work as a job (`ashlar job list`), and not all objects change at the same moment.\n" +
+			"Objects that are written after the job began stay. Ctrl-C cancels the job, and prints the command\n" +
+			"that restores the rest. For one object, use `ashlar cp --at`.\n\n" + cmdutil.MomentHelp + "\n" +
+			"restore keeps a moment from the trash as the snapshot at-VERSION, so that it cannot expire during the\n" +
+			"job. It deletes that snapshot when all is restored.",
+		Example: "  ashlar snapshot restore docs monday --dry-run\n  ashlar snapshot restore docs monday\n  ashlar snapshot restore docs/reports 2h --keep-new",
+		Args:    cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o, err := location.ParsePrefix(args[0])
+			if err != nil {
+				return err
+			}
+			var m cmdutil.Moment
+			if err := m.Set(args[1]); err != nil {
+				return err
+			}
+			err = cmdutil.WithClient(cmd, a, func(c *client.Client) error { return f.restore(cmd.Context(), a, c, o, m) })
+			if err != nil {
+				return err
+			}
+			return m.CheckComplete()
+		},
+	}
+	cmd.Flags().BoolVar(&f.keepNew, "keep-new", false, "do not delete objects that did not exist at MOMENT")
+	cmd.Flags().BoolVar(&f.noUndo, "accept-no-undo", false, "take no snapshot first, so the space of replaced objects is freed")
+	cmd.Flags().BoolVar(&f.noWait, "no-wait", false, "only start the job and print its id")
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "list what would be restored and deleted, and change nothing")
+	return cmd
+}
+
+func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client, o location.Object, m cmdutil.Moment) error {
+	at, err := m.ResolveVersion(ctx, a, c, o.Bucket)
+	if err != nil {
+		return err
+	}
+	if f.dryRun {
+		to := client.Moment{Version: at, Time: m.Found().Time}
+		return previewRestore(ctx, a, c, &query.RestorePlan{Bucket: o.Bucket, Prefix: o.Below(), To: to, KeepsNew: f.keepNew, SkipsUndo: f.noUndo})
+	}
+	out := report.Restored{Bucket: o.Bucket, Prefix: o.Below(), Version: at.String(), Snapshot: m.Snapshot, Incomplete: m.Found().Incomplete}
+	goal := cmp.Or(out.Snapshot, "version "+out.Version)
+	if when := m.Found().Time; !when.IsZero() {
+		goal, out.UnixMs = text.Time(when.Local())+" ("+text.Age(time.Since(when))+" ago)", when.UnixMilli()
+	}
+	if !f.noUndo {
+		if out.Undo, err = query.NameUndo(ctx, c, o.Bucket); err != nil {
+			return err
+		}
+	}
+	kept, isSpare := "", false // the snapshot that pins the restore point, and whether it can be deleted
+	if m.Snapshot == "" {
+		kept, isSpare, err = query.KeepVersion(ctx, c, o.Bucket, at)
+		if err != nil {
+			return err
+		}
+		defer func() { releaseMoment(ctx, a, c, o.Bucket, kept, isSpare) }()
+	}
+	isDeleted := m.Snapshot == "" && kept == "" && !pointintime.Is(at) // A deleted bucket takes no snapshot.
+	j := cmdutil.CopyJob{App: a, Client: c, Verb: cmdutil.CopyVerb{Doing: "restoring", Does: "restores", Did: "restored"}}
+	job, err := j.Run(ctx, protocol.JobRestore, o, f.noWait, func(ctx context.Context) (client.Version, error) {
+		id, err := c.RestorePrefix(ctx, o.Bucket, o.Below(), at, client.Restore{KeepNew: f.keepNew, Undo: out.Undo})
+		if err == nil && m.Snapshot == "" && kept == "" {
+			// The deleted bucket has only just been recreated, so its restore point could not be snapshotted earlier.
+			// An error is ignored, because the job detects if its restore point expires.
+			kept, _, _ = query.KeepVersion(ctx, c, o.Bucket, at)
+		}
+		isSpare = isSpare && err != nil && !errors.Is(err, client.ErrUnknownOutcome)
+		if err == nil && out.Undo != "" && !a.Screen.JSON {
+			a.Screen.Notef("ashlar: to undo this, run `ashlar snapshot restore %s %s`", text.SafeName(o.String()), out.Undo)
+		}
+		return id, err
+	})
+	isRunning := job == nil && err == nil
+	if isRunning || job != nil && (job.Objects > 0 || isDeleted) {
+		restored := query.Restored{Bucket: o.Bucket, Prefix: o.Below(), HasVersions: isDeleted}
+		cmdutil.PrintWarnings(a, query.WarnOfExpiry(ctx, c, restored))
+	}
+	if job == nil {
+		return err
+	}
+	out.Restored, out.Bytes, out.Deleted, out.Unchanged = job.Objects, job.Bytes, job.Copy.Deleted, job.Copy.Skipped
+	out.Kept, out.Failed = job.Kept, uint64(j.NoteFailures(*job))
+	out.BucketReturn = job.Copy.BucketReturn
+	out.LeftOut = job.Copy.LeftOut
+	cmdutil.NoteLeftOut(a, carry.Restore, out.LeftOut)
+	if job.State != "done" {
+		ended := "was canceled"
+		if job.Copy.Lapsed {
+			ended = "has ended early, because a part of that moment was deleted meanwhile"
+		}
+		return protocol.Errorf(protocol.Canceled, "the job %s %s, with %s; `ashlar snapshot restore %s %s` with the same flags restores the rest",
+			j.Name, ended, restoredText(out), text.SafeName(o.String()), m.NameExactly(m.Found()))
+	}
+	isSpare = out.Failed+out.Kept == 0
+	if err := printRestored(a, out, goal); err != nil {
+		return err
+	}
+	if left := out.Failed + out.Kept + noteBucketReturn(a, out); left > 0 {
+		return &app.Partial{Failed: int(left), All: int(left + out.Restored + out.Deleted + out.Unchanged)}
+	}
+	return nil
+}
+
+func printRestored(a *app.App, r report.Restored, goal string) error {
+	name := text.SafeName(r.Bucket + "/" + r.Prefix)
+	switch {
+	case a.Screen.JSON:
+		return a.Screen.PrintJSONLine(r)
+	case r.Restored+r.Deleted+r.Kept+r.Failed == 0 && r.BucketReturn == nil:
+		a.Screen.Printf("nothing was changed: %s needs no restore to %s, with %s unchanged; if you expected changes, choose an earlier moment\n",
+			name, goal, text.Count(r.Unchanged, "object"))
+	default:
+		a.Screen.Printf("restored %s to %s: %s\n", name, goal, restoredText(r))
+	}
+	return nil
+}
+
+// noteBucketReturn prints the result of restoring a deleted bucket, and returns how many things are missing.
+func noteBucketReturn(a *app.App, r report.Restored) (missing uint64) {
+	back := r.BucketReturn
+	if back == nil {
+		return 0
+	}
+	if !a.Screen.JSON {
+		a.Screen.Printf("the deleted bucket is back with the settings of its deletion, %s and %s\n",
+			text.Count(back.NoncurrentVersions, "noncurrent version"), text.Count(back.DeleteMarkers, "delete marker"))
+		a.Screen.Notef("ashlar: what was removed before or with the bucket does not come back: snapshots, legal holds, unfinished uploads, and the events and readers of its feed")
+	}
+	for _, text := range back.Missing {
+		a.Screen.Notef("ashlar: %s: %s", r.Bucket, text)
+	}
+	return uint64(len(back.Missing))
+}
+
+func restoredText(r report.Restored) string {
+	return fmt.Sprintf("%s restored (%s), %d deleted, %d unchanged", text.Count(r.Restored, "object"), text.Size(r.Bytes), r.Deleted, r.Unchanged)
+}
+
+// releaseMoment deletes the temporary snapshot that protected the restore point (query.KeepVersion). If the snapshot is
+// still needed or cannot be deleted, for example for lack of permission, it tells the user that the snapshot remains.
+func releaseMoment(ctx context.Context, a *app.App, c *client.Client, bucket, name string, isSpare bool) {
+	if name == "" {
+		return
+	}
+	if isSpare {
+		if _, err := c.DeleteSnapshot(ctx, bucket, name); err == nil || errors.Is(err, client.ErrNotFound) {
+			return
+		}
+	}
+	a.Screen.Notef("ashlar: a snapshot keeps that moment until you run `ashlar snapshot rm %s %s`", bucket, name)
+}
+
+// previewRestore lists what a restore would do now, and fails as that restore would.
+func previewRestore(ctx context.Context, a *app.App, c *client.Client, plan *query.RestorePlan) error {
+	if err := listSteps(ctx, a, c, plan); err != nil {
+		return err
+	}
+	if !a.Screen.JSON {
+		noteRecentWrites(a, plan.Recent)
+		sum := report.Restored{Restored: plan.Restored, Bytes: plan.Bytes, Deleted: plan.Deleted, Unchanged: plan.Unchanged}
+		a.Screen.Printf("dry run, nothing was changed; the result would be: %s\n", restoredText(sum))
+	}
+	return explainRefusal(a, plan.Refusal)
+}
+
+// listSteps runs a plan to its end, and prints its steps and its warnings.
+func listSteps(ctx context.Context, a *app.App, c *client.Client, plan *query.RestorePlan) error {
+	var count *terminal.Count
+	clearCount := func() {
+		if count != nil {
+			count.Done()
+		}
+	}
+	showCount := func() bool {
+		doing, objects := plan.Progress()
+		count = a.Screen.ShowCount(doing)
+		count.Set(objects)
+		return true
+	}
+	_, err := plan.Run(ctx, c, showCount, func(s query.Step) error {
+		clearCount()
+		return printStep(a, s)
+	})
+	clearCount()
+	cmdutil.PrintWarnings(a, plan.Warnings)
+	return err
+}
+
+func printStep(a *app.App, s query.Step) error {
+	if a.Screen.JSON {
+		return a.Screen.PrintJSONLine(report.RestoreStep{Action: string(s.Action), Name: s.Object.Name, Size: s.Object.Size, Reason: s.Reason})
+	}
+	a.Screen.Printf("%s\n", stepText(s))
+	return nil
+}
+
+func stepText(s query.Step) string {
+	line := fmt.Sprintf("%-7s  %s", s.Action, text.SafeName(s.Object.Name))
+	if s.Reason != "" {
+		line += "  (" + s.Reason + ")"
+	}
+	return line
+}
+
+// explainRefusal returns the error of a dry run whose job would not start.
+func explainRefusal(a *app.App, refusal error) error {
+	if errors.Is(refusal, client.ErrUnauthorized) { // A key that may only read can prepare a restore for someone else.
+		cmdutil.PrintWarnings(a, []string{"this key may not run the restore: " + protocol.AsError(refusal).Detail})
+		return nil
+	}
+	return refusal
+}
+
+func noteRecentWrites(a *app.App, recent query.RecentWrites) {
+	if recent.Count == 0 {
+		return
+	}
+	a.Screen.Notef("ashlar: the restore keeps %s from the hour before that time; to undo one of these too, give its time instead:",
+		text.Count(recent.Count, "object"))
+	for _, o := range recent.Samples() {
+		a.Screen.Notef("  %s  %s", text.Time(o.Modified.Local()), text.SafeName(o.Name))
+	}
+}

@@ -1,0 +1,75 @@
+package bucket
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/location"
+	"github.com/ashlar/ashlar/cmd/internal/report"
+	"github.com/ashlar/ashlar/internal/text"
+)
+
+// TrashCommand makes `ashlar trash`.
+func TrashCommand(a *app.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "trash",
+		Short: "Empty the trash of a bucket",
+		Long: "If a bucket has a trash (`ashlar bucket set --trash`), it keeps deleted and overwritten objects\n" +
+			"for some time. Then the cluster deletes them permanently. `ashlar ls --deleted` lists these objects,\n" +
+			"and `ashlar undelete` brings one back.",
+	}
+	var former bool
+	empty := &cobra.Command{
+		Use:   "empty BUCKET[/PREFIX]",
+		Short: "Permanently delete objects in the trash",
+		Long: "empty deletes the objects in the trash of a bucket at once, or only those whose names begin with\n" +
+			"PREFIX. You cannot undo this. The disk space is freed in the background.",
+		Example: "  ashlar trash empty docs\n  ashlar trash empty docs/2024/",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o, err := location.ParsePrefix(args[0])
+			if err != nil {
+				return err
+			}
+			return cmdutil.WithClient(cmd, a, func(c *client.Client) error { return emptyTrash(cmd.Context(), a, c, o, former) })
+		},
+	}
+	empty.Flags().BoolVar(&former, "former", false, "delete what deleted buckets of this name have left, instead of the bucket's own trash")
+	cmd.AddCommand(empty)
+	return cmd
+}
+
+func emptyTrash(ctx context.Context, a *app.App, c *client.Client, o location.Object, former bool) error {
+	if err := app.CheckBucketExists(ctx, c, o.Bucket); err != nil {
+		return err
+	}
+	done, err := c.EmptyTrash(ctx, o.Bucket, cmdutil.WithFormer(former, client.WithPrefix(o.Key))...)
+	if err != nil {
+		if done.Objects > 0 {
+			a.Screen.Notef("ashlar: %d objects were deleted before this error", done.Objects)
+		}
+		return err
+	}
+	if a.Screen.JSON {
+		err = a.Screen.PrintJSON(report.EmptiedOf(done))
+	} else {
+		a.Screen.Printf("permanently deleted %s (%s) from the trash\n", text.Count(done.Objects, "object"), text.Size(uint64(done.Bytes)))
+	}
+	if !former {
+		noteEarlierTrash(ctx, a, c, o)
+		cmdutil.NoteFormerTrash(ctx, a, c, o)
+	}
+	return err
+}
+
+// noteEarlierTrash explains why a trash still has objects after it was emptied: if several deleted buckets had the same
+// name, each run empties the trash of only one.
+func noteEarlierTrash(ctx context.Context, a *app.App, c *client.Client, o location.Object) {
+	if b, err := c.Bucket(ctx, o.Bucket); err == nil && b.State == client.BucketAbsent && cmdutil.HasDeleted(ctx, c, o) {
+		a.Screen.Notef("ashlar: an earlier bucket %s has left objects in the trash too; repeat this command to delete them", o.Bucket)
+	}
+}

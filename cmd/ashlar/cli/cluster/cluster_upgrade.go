@@ -1,0 +1,114 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/report"
+	"github.com/ashlar/ashlar/internal/cluster/release"
+	"github.com/ashlar/ashlar/internal/health/advice"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	// finalizeWait is how long finalize waits for the new feature level, which usually takes a few seconds.
+	finalizeWait = time.Minute
+	finalizePoll = 250 * time.Millisecond
+)
+
+func clusterUpgradeCommand(a *app.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "upgrade",
+		Short: "Finalize an upgrade, or keep the way back open",
+		Long: "Until an upgrade is finalized, every server can go back to the previous release, and features that\n" +
+			"need a new format are off. It is finalized by a command, or once all servers have run the new\n" +
+			"release for a week. `ashlar status` says whether going back is still possible.",
+	}
+	add := func(name string, to pb.Upgrade_State, short, long string) {
+		cmd.AddCommand(&cobra.Command{
+			Use: name, Short: short, Long: long, Example: "  ashlar cluster upgrade " + name, Args: cobra.NoArgs,
+			RunE: func(cmd *cobra.Command, _ []string) error {
+				return cmdutil.WithClient(cmd, a, func(c *client.Client) error { return setUpgrade(cmd.Context(), a, c, to) })
+			},
+		})
+	}
+	add("finalize", pb.Upgrade_FINALIZING, "Turn on the features of the new release, and give up the way back",
+		"finalize raises the cluster's feature level, even if the upgrade is held. Afterwards, the servers\n"+
+			"cannot go back to a release with a lower level. Every metaserver and blockserver must support the\n"+
+			"new level and respond; otherwise nothing changes.")
+	add("hold", pb.Upgrade_HELD, "Keep the upgrade from being finalized automatically",
+		"hold keeps the way back open until you run finalize or resume. The hold survives restarts, and\n"+
+			"going back and upgrading again.")
+	add("resume", pb.Upgrade_PENDING, "End the hold, so that the upgrade is finalized in a week",
+		"resume ends a hold. A new week begins as soon as all servers run the new release.")
+	return cmd
+}
+
+func setUpgrade(ctx context.Context, a *app.App, c *client.Client, to pb.Upgrade_State) error {
+	ans, err := admin.New(c).SetRedundancy(ctx, &pb.ClusterSetRequest{Upgrade: to})
+	if err != nil {
+		return err
+	}
+	status := &pb.ClusterStatus{Upgrade: ans.GetUpgrade()}
+	if to == pb.Upgrade_FINALIZING {
+		if status, err = awaitFinalized(ctx, c); err != nil {
+			return err
+		}
+		if err := refuseOldLeader(ctx, c, status); err != nil {
+			return err
+		}
+	}
+	if a.Screen.JSON {
+		return a.Screen.PrintJSON(report.UpgradeOf(status))
+	}
+	line := report.UpgradeOf(status).Text()
+	if to == pb.Upgrade_FINALIZING {
+		line = "finalized; the servers cannot go back to a release before " + release.Previous(status.GetFeatureLevel())
+	}
+	a.Screen.Printf("%s\n", line)
+	return nil
+}
+
+// refuseOldLeader returns an error if "finalized" is the response of the previous release about its own upgrade, while
+// other servers have begun the next one.
+func refuseOldLeader(ctx context.Context, c *client.Client, status *pb.ClusterStatus) error {
+	if status.GetFeatureLevel() >= release.FeatureLevel {
+		return nil
+	}
+	found, err := admin.New(c).Findings(ctx, false)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(found.GetFindings(), advice.MixedReleases.Is) {
+		return protocol.Errorf(protocol.PreconditionFailed,
+			"the upgrade cannot be finalized yet: the leader runs an earlier release; upgrade every server and run this again")
+	}
+	return nil
+}
+
+func awaitFinalized(ctx context.Context, c *client.Client) (*pb.ClusterStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, finalizeWait)
+	defer cancel()
+	obstacle := ""
+	for {
+		if status, err := c.Status(ctx); status.GetUpgrade().GetState() == pb.Upgrade_FINALIZED {
+			return status, nil
+		} else if err == nil {
+			obstacle = status.GetUpgrade().GetObstacle()
+		}
+		if !sleep.For(ctx, finalizePoll) {
+			return nil, protocol.Errorf(protocol.Unavailable, "the finalization has begun and continues by itself, but is not complete: %s",
+				cmp.Or(obstacle, "`ashlar status` shows what it waits for"))
+		}
+	}
+}

@@ -1,0 +1,283 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/report"
+	"github.com/ashlar/ashlar/cmd/internal/server/disks"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
+	"github.com/ashlar/ashlar/protocol/trust"
+)
+
+// DiskCommand makes `ashlar disk`.
+func DiskCommand(a *app.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "disk",
+		Short: "List the disks of blockservers, forget a lost one, or unlock an encrypted one",
+		Long: "A blockserver runs with the disks that work. Blocks of a missing or failed disk are copied again\n" +
+			"to its other disks, or to other nodes. Pending deletes on that disk wait until it is back or\n" +
+			"forgotten.",
+	}
+	cmd.AddCommand(diskListCommand(a), diskForgetCommand(a), diskUnlockCommand(a))
+	return cmd
+}
+
+func diskListCommand(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Use: "list", Example: "  ashlar disk list", Short: "List the disks of all blockservers that respond", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return withDiskClient(cmd.Context(), a, func(ctx context.Context, d diskClient) error {
+				nodes, err := d.admin.Nodes(ctx, false, false)
+				if err != nil {
+					return err
+				}
+				all, machines := []report.Disk{}, map[uint32]string{}
+				for _, n := range nodes {
+					machines[n.GetNode().GetNode()] = machineOf(n.GetNode())
+					some, err := report.ReadDisks(ctx, d.rpc, n.GetNode())
+					if err != nil {
+						a.Screen.Notef("the disks of node %d are missing from this list, because the request to it failed: %v", n.GetNode().GetNode(), err)
+						continue
+					}
+					all = append(all, some...)
+				}
+				return printDisks(a, all, machines)
+			})
+		},
+	}
+}
+
+func printDisks(a *app.App, all []report.Disk, machines map[uint32]string) error {
+	if a.Screen.JSON {
+		return a.Screen.PrintJSON(all)
+	}
+	rows := [][]string{{"NODE", "DISK", "STATE", "BLOCKS", "USED", "FREE", "CAPACITY", "PATH", "MACHINE"}}
+	for _, d := range all {
+		rows = append(rows, []string{
+			fmt.Sprint(d.Node), d.Disk, d.State, fmt.Sprint(d.Blocks), text.Size(d.UsedBytes), text.Size(d.FreeBytes),
+			text.Size(d.CapacityBytes), cmdutil.TextOrDash(d.Path), machines[d.Node],
+		})
+	}
+	if err := a.Screen.PrintTable(rows); err != nil {
+		return err
+	}
+	for _, d := range all {
+		if d.Why != "" {
+			a.Screen.Printf("\nnode %d, disk %s: %s\n", d.Node, d.Disk, text.SafeName(d.Why))
+		}
+	}
+	return nil
+}
+
+func diskForgetCommand(a *app.App) *cobra.Command {
+	var loss bool
+	var whole string
+	cmd := &cobra.Command{
+		Use: "forget {DIR... | --node N | NODE DISK}", Short: "Give up a failed disk, so that a new one can replace it",
+		Long: "forget tells the cluster that a failed or missing disk will not return. Its copies are rebuilt at once.\n" +
+			"It is refused while the disk may hold the last copy of a block. It then counts the objects that\n" +
+			"need the disk, by bucket. --accept-loss forgets the disk anyway.\n\n" +
+			"Run it beside the running `ashlar server` or `ashlar blockserver`, and name the disk's folder. The\n" +
+			"server lets go of the disk, and takes an empty one in the same folder by itself.\n\n" +
+			"With `ashlar server`, the id in the log also names a disk, and the command works even if the disk has\n" +
+			"cost the quorum. That server never uses the forgotten disk again, unless you empty it.\n\n" +
+			"From another machine, name the NODE and the DISK that `ashlar disk list` shows, or its first digits or PATH.\n" +
+			"If that was the node's only disk, as always with `ashlar server`, or the whole node is lost, name only\n" +
+			"--node. A new blockserver that waits at the same address then gets its place in the layout.",
+		Example: "  ashlar disk forget /srv/disk2\n  ashlar disk forget --node 4\n  ashlar disk forget 3 5ad1",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			isNumber := len(args) > 0 && strings.Trim(args[0], "0123456789") == "" && !disks.IsID(args[0])
+			switch hasNode := cmd.Flags().Changed("node"); {
+			case hasNode && len(args) == 0:
+				node, err := findNode(cmd.Context(), a, whole)
+				if err != nil {
+					return err
+				}
+				return giveUpNode(cmd.Context(), a, node, loss)
+			case hasNode || len(args) == 0 || isNumber && len(args) != 2:
+				return protocol.Errorf(protocol.InvalidArgument, "name the folders of disks, or only --node N, or a NODE and its DISK")
+			case !isNumber:
+				err := giveUpFolders(cmd.Context(), a, args, loss)
+				if err != nil && namesMachine(args) {
+					return app.WithHint(err, "for a disk of another machine, write `ashlar disk forget NODE DISK`, with the number that `ashlar disk list` shows as NODE")
+				}
+				return err
+			}
+			node, err := report.ParseNode(args[0])
+			if err != nil {
+				return err
+			}
+			return withDiskClient(cmd.Context(), a, func(ctx context.Context, d diskClient) error { return d.forgetDisk(ctx, a, node, args[1], loss) })
+		},
+	}
+	cmd.Flags().StringVar(&whole, "node", "", "`number`, address or machine of the disk's node, which leaves the cluster")
+	cmd.Flags().BoolVar(&loss, "accept-loss", false, "forget it even if blocks are left without any copy")
+	return cmd
+}
+
+// namesMachine reports whether args look like MACHINE:FOLDER or MACHINE FOLDER rather than like local folders.
+func namesMachine(args []string) bool {
+	if _, err := os.Lstat(args[0]); err == nil || disks.IsID(args[0]) {
+		return false
+	}
+	machine, _, hasFolder := strings.Cut(args[0], ":/")
+	return !strings.ContainsAny(machine, `/\`) && (hasFolder || len(args) == 2)
+}
+
+// diskClient queries blockservers directly, because only they know their disks.
+type diskClient struct {
+	client *client.Client
+	admin  *admin.Client
+	rpc    *rpc.Client
+}
+
+func withDiskClient(ctx context.Context, a *app.App, fn func(context.Context, diskClient) error) error {
+	c, err := a.OpenClient(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	certificate, err := a.Trust()
+	if err != nil {
+		return err
+	}
+	if certificate != nil { // the metaservers know which blockserver certificates to reject
+		var layout pb.Layout
+		if err := c.Ask(ctx, protocol.PathLayout, &pb.LayoutRequest{RevokedMark: new(uint64)}, &layout); err != nil {
+			return err
+		}
+		certificate.RevokeList(layout.GetRevoked())
+	}
+	nodes := rpc.NewClient(rpc.ClientConfig{Cluster: c.Cluster(), Timeout: cmdutil.BlockserverTimeout, Trust: certificate, Servers: trust.Block})
+	defer nodes.Close()
+	return fn(ctx, diskClient{client: c, admin: admin.New(c), rpc: nodes})
+}
+
+func (d diskClient) forgetDisk(ctx context.Context, a *app.App, number uint32, name string, loss bool) error {
+	n, err := d.findBlockNode(ctx, number)
+	if err != nil {
+		return err
+	}
+	var all []report.Disk
+	err = repeatWhileUnavailable(ctx, restartTimeout, func() (err error) {
+		all, err = report.ReadDisks(ctx, d.rpc, n)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	disk, err := pickDisk(all, name)
+	if err != nil {
+		return err
+	}
+	id, err := protocol.ParseID(disk.Disk)
+	if err != nil {
+		return err
+	}
+	if loss {
+		noteUnreachable(ctx, a, d.client)
+	}
+	mayBeDone := false
+	err = repeatWhileUnavailable(ctx, reopenTimeout, func() error {
+		err := d.rpc.Call(ctx, n.GetAddress(), protocol.PathDiskForget, &pb.ForgetDiskRequest{Disk: id[:], AcceptLoss: loss}, &pb.ForgetDiskAnswer{})
+		if mayBeDone && protocol.KindOf(err) == protocol.NotFound {
+			return nil
+		}
+		mayBeDone = mayBeDone || protocol.KindOf(err) == protocol.UnknownOutcome
+		return err
+	})
+	if err != nil {
+		if !loss {
+			noteUnreachable(ctx, a, d.client)
+		}
+		return err
+	}
+	return printForgotten(a, disk)
+}
+
+func printForgotten(a *app.App, disk report.Disk) error {
+	if a.Screen.JSON {
+		return a.Screen.PrintJSON(disk)
+	}
+	a.Screen.Printf("node %d has forgotten disk %s; the cluster repairs its blocks from other copies, and `ashlar status` shows the progress\n",
+		disk.Node, disk.Disk)
+	if disk.Path == "" {
+		a.Screen.Notef("the node does not know the folder of that disk; to add a new one, start the blockserver once with --format")
+	} else {
+		a.Screen.Notef("mount an empty disk for %s, and make the server's user its owner; the node then takes it by itself", text.SafeName(disk.Path))
+	}
+	a.Screen.Notef("the old disk keeps its data and the node's certificate; erase or destroy it. If somebody else may have it unencrypted, " +
+		"run `ashlar certificate revoke` with the ashlar-tls.pem of another disk, and restart the blockserver with a new --token")
+	return nil
+}
+
+const (
+	// reopenTimeout bounds the wait for a blockserver that closes a failed disk, and registers again without it.
+	reopenTimeout = time.Minute
+	// restartTimeout bounds the wait for its port meanwhile. It is short, because the server may have stopped instead.
+	restartTimeout = 15 * time.Second
+	reopenPause    = 500 * time.Millisecond
+)
+
+// repeatWhileUnavailable outlasts the restart of a node, which also cuts the requests in progress.
+func repeatWhileUnavailable(ctx context.Context, timeout time.Duration, try func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for {
+		err := try()
+		kind := protocol.KindOf(err)
+		mayPass := kind == protocol.Unavailable || kind == protocol.NotRegistered || kind == protocol.UnknownOutcome
+		if !mayPass || !sleep.For(ctx, reopenPause) {
+			return err
+		}
+	}
+}
+
+func (d diskClient) findBlockNode(ctx context.Context, number uint32) (*pb.BlockNode, error) {
+	nodes, err := d.admin.Nodes(ctx, false, false)
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range nodes {
+		if n.GetNode().GetNode() == number {
+			return n.GetNode(), nil
+		}
+	}
+	return nil, protocol.Errorf(protocol.NotFound, "there is no node %d; `ashlar node list` shows all nodes", number)
+}
+
+// pickDisk finds the one disk whose id begins with name, or that has this folder.
+func pickDisk(all []report.Disk, name string) (found report.Disk, err error) {
+	count := 0
+	for _, d := range all {
+		hasID := name != "" && strings.HasPrefix(d.Disk, strings.ToLower(name))
+		if hasID || isFolderOf(name, d.Path) {
+			found = d
+			count++
+		}
+	}
+	switch {
+	case count == 0:
+		return found, protocol.Errorf(protocol.NotFound, "the node has no disk %s; `ashlar disk list` shows all disks", protocol.Quote(name))
+	case count > 1:
+		return found, protocol.Errorf(protocol.InvalidArgument, "%d disks of the node match %s; give the id, or more of its digits", count, protocol.Quote(name))
+	case found.State != "missing" && found.State != "failed":
+		return found, protocol.Errorf(protocol.PreconditionFailed,
+			"disk %s is not missing (%s): only a missing or failed disk can be forgotten; `ashlar node drain FOLDER` empties one that works", found.Disk, found.State)
+	}
+	return found, nil
+}

@@ -1,0 +1,116 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/recovery/giveup"
+	"github.com/ashlar/ashlar/cmd/internal/report"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+func nodeRemoveCommand(a *app.App) *cobra.Command {
+	var loss bool
+	cmd := nodeVerbCommand(a, "remove {N | --machine NAME}", "Remove a node or a machine that will not return", func(ctx context.Context, c *admin.Client, n uint32) error {
+		before, _ := report.FindNode(ctx, c, n) // Remove reports an invalid node number
+		noteRedundancy := watchRedundancy(ctx, a, c)
+		sayCost := func() {
+			if before.Copies > 0 {
+				noteCost(ctx, a, fmt.Sprintf("Removing node %d", n), []uint32{n})
+			}
+		}
+		if loss {
+			sayCost()
+		}
+		err := c.Remove(ctx, n, loss)
+		if !loss && protocol.KindOf(err) == protocol.Locked {
+			_, err = swapHere(ctx, a, giveup.Swap{Node: n}, err)
+		}
+		if kind := protocol.KindOf(err); !loss && (kind == protocol.PreconditionFailed || kind == protocol.Unavailable) {
+			defer sayCost()
+		}
+		if protocol.KindOf(err) == protocol.PreconditionFailed {
+			if stop, serr := c.MayStop(ctx, n, defaultCriticalBlocks); serr == nil && stop.GetCriticalBlocks() > 0 {
+				if serr := printMayStop(a, report.StopOf(n, stop)); serr != nil {
+					return serr
+				}
+			}
+		}
+		if err != nil {
+			return err
+		}
+		defer noteRedundancy()
+		if err := awaitVoteOfDisk(ctx, a, n); err != nil {
+			return err
+		}
+		if !before.Answers && before.State != "removed" {
+			defer a.Screen.Notef("%s", giveup.UnerasedAdvice)
+		}
+		return printRemoved(ctx, a, c, n, before.Copies)
+	})
+	cmd.Long = "remove takes a node out of the cluster permanently, and revokes its certificates. With the last node of a\n" +
+		"machine, it also revokes the machine's login. The machine can join again after you empty its data folder.\n\n" +
+		"If the node responds, drain it first: remove is refused while it has copies, and if too few nodes\n" +
+		"would remain for the copies of a block. If it does not respond, wait until its blocks are re-replicated\n" +
+		"on other nodes: remove is refused if blocks would be left with too few copies, which it lists.\n" +
+		"It then also counts the objects that --accept-loss would damage, by bucket.\n\n" +
+		"With `ashlar server`, it returns when the metaserver on the node's disk has left the Raft group too.\n\n" +
+		"The folder of one of several disks of a blockserver removes only that disk, which must be drained.\n\n" +
+		"An automatic replication factor falls with the number of nodes. So one of two disks can be\n" +
+		"removed when it has died, if the other one has every block.\n\n" +
+		"--machine removes all nodes and metaservers of lost machines of `ashlar server`. It is refused if they\n" +
+		"respond, or may hold the last copy of a block. If the quorum was lost with them, run it on one surviving\n" +
+		"machine, beside its server. It then needs --accept-loss, because the last changes may be lost.\n" +
+		"While there is a quorum, a machine's host name, or its first label, also names it."
+	cmd.Example = "  ashlar node drain 4 --wait\n  ashlar node remove 4\n  ashlar node remove --machine host3"
+	acceptDisks(a, cmd, removeDisk)
+	acceptMachines(cmd, "`names` of lost or stopped machines, as under MACHINE or else ZONE in ashlar node list", func(ctx context.Context, names []string) error {
+		return giveUpMachines(ctx, a, names, loss)
+	})
+	cmd.Flags().BoolVar(&loss, "accept-loss", false, "remove it even if blocks are left with too few copies, or none")
+	return cmd
+}
+
+// awaitVoteOfDisk returns when the quorum no longer needs the disk of a removed node, or says that it still does.
+func awaitVoteOfDisk(ctx context.Context, a *app.App, node uint32) error {
+	c, err := a.OpenClient(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	kept, err := giveup.AwaitRelease(ctx, c, node)
+	if kept != "" {
+		a.Screen.Notef("the cluster still uses metaserver %s on the disk of node %d; keep that disk until `ashlar member list` no longer shows it",
+			report.ShortID(kept), node)
+	}
+	return err
+}
+
+// printRemoved prints a removed node, the number of copies it held, and the repair work that remains.
+func printRemoved(ctx context.Context, a *app.App, c *admin.Client, n uint32, copies uint64) error {
+	node, err := report.FindNode(ctx, c, n)
+	if err != nil {
+		return err
+	}
+	if err := printNodes(a, []report.Node{node}, nil); err != nil {
+		return err
+	}
+	if copies > 0 {
+		a.Screen.Notef("%d blocks had a copy on the removed node; `ashlar status` shows how many still have fewer copies than wanted", copies)
+	}
+	// The node is already removed, so an error here does not fail the command.
+	found, err := c.Findings(ctx, false)
+	if err != nil {
+		return nil
+	}
+	for _, f := range report.FindingsOf(found.GetFindings()) {
+		if f.Code == "too-few-blockservers" {
+			a.Screen.Notef("%s: %s", f.What, f.Next)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,82 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/app/config"
+	"github.com/ashlar/ashlar/cmd/internal/report"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// nodeSettingsCommand returns `ashlar node settings`, which sets the timeouts after which the leader marks a node
+// down and re-replicates its blocks.
+func nodeSettingsCommand(a *app.App) *cobra.Command {
+	var down, away time.Duration
+	var auto bool
+	cmd := &cobra.Command{
+		Use: "settings", Short: "Show or change when an unresponsive node counts as down", Args: cobra.NoArgs,
+		Long: "If a node has not responded for the time --down-after, it is down and gets no new blocks. After the\n" +
+			"time --away-after, its blocks are re-replicated on other nodes. With --auto-layout, new nodes get\n" +
+			"blocks without `ashlar layout apply`, even if the cluster has data. Without flags, settings shows\n" +
+			"the current values.",
+		Example: "  ashlar node settings --down-after 1m --away-after 30m",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			q := &pb.WorkSetRequest{}
+			for name, to := range map[string]struct {
+				value time.Duration
+				field **uint64
+			}{"down-after": {down, &q.DownAfterMs}, "away-after": {away, &q.AwayAfterMs}} {
+				if config.IsGiven(cmd, name) {
+					if to.value < 0 {
+						return protocol.Errorf(protocol.InvalidArgument, "--%s must not be negative; give a time such as 1m, or 0 for the default", name)
+					}
+					ms := uint64(to.value.Milliseconds())
+					*to.field = &ms
+				}
+			}
+			if config.IsGiven(cmd, "auto-layout") {
+				q.AutoLayout = &auto
+			}
+			return changeNodeSettings(cmd.Context(), a, q, config.IsGiven(cmd, "down-after") || config.IsGiven(cmd, "away-after") || q.AutoLayout != nil)
+		},
+	}
+	cmd.Flags().DurationVar(&down, "down-after", 0, "a node is down after this `time` without a response; 0 means the default, 30s")
+	cmd.Flags().DurationVar(&away, "away-after", 0,
+		"re-replicate a node's blocks on other nodes after this `time` without a response; 0 means the default, 10m")
+	cmd.Flags().BoolVar(&auto, "auto-layout", false, "give blocks to nodes as soon as they join")
+	return cmd
+}
+
+func changeNodeSettings(ctx context.Context, a *app.App, q *pb.WorkSetRequest, changes bool) error {
+	c, err := a.OpenClient(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	var s *pb.WorkSettings
+	if changes {
+		s, err = admin.New(c).SetWork(ctx, q)
+	} else {
+		s, err = admin.New(c).WorkSettings(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	w := report.WorkSettingsOf(s)
+	if a.Screen.JSON {
+		return a.Screen.PrintJSON(map[string]any{"down_after_ms": w.DownAfterMs, "away_after_ms": w.AwayAfterMs, "auto_layout": w.AutoLayout})
+	}
+	return a.Screen.PrintTable([][]string{
+		{"down after", text.Duration(time.Duration(w.DownAfterMs) * time.Millisecond)},
+		{"away after", text.Duration(time.Duration(w.AwayAfterMs) * time.Millisecond)},
+		{"auto layout", cmdutil.YesNo(w.AutoLayout)},
+	})
+}

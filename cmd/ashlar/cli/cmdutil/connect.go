@@ -1,0 +1,44 @@
+package cmdutil
+
+import (
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/internal/app"
+)
+
+// WithAdmin opens an operator's client, runs fn with it and closes it.
+func WithAdmin(ctx context.Context, a *app.App, fn func(context.Context, *admin.Client) error) error {
+	c, err := a.OpenClient(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return fn(ctx, admin.New(c))
+}
+
+// WithClient opens a client, runs fn with it and closes it.
+func WithClient(cmd *cobra.Command, a *app.App, fn func(*client.Client) error) error {
+	c, err := a.OpenClient(cmd.Context())
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return fn(c)
+}
+
+// CallAdmin is WithAdmin for one request with a result.
+func CallAdmin[T any](ctx context.Context, a *app.App, ask func(*admin.Client) (T, error)) (result T, err error) {
+	err = WithAdmin(ctx, a, func(_ context.Context, c *admin.Client) (err error) {
+		result, err = ask(c)
+		return err
+	})
+	return result, err
+}
+
+// BlockserverTimeout bounds one request to a blockserver.
+const BlockserverTimeout = 10 * time.Second

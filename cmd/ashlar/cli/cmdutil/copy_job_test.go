@@ -1,0 +1,49 @@
+package cmdutil
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/ashlartest"
+	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/app/terminal"
+	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/location"
+	"github.com/ashlar/ashlar/integration/tier"
+)
+
+func TestCheckBeforeAJobShowsProgress(t *testing.T) {
+	tier.Need(t, tier.CI)
+	t.Parallel()
+	c := ashlartest.Start(t, ashlartest.WithMetaservers(1)).Client()
+	var screen strings.Builder
+	j := CopyJob{App: &app.App{Screen: &terminal.Screen{Out: io.Discard, Err: &screen, Live: true}}, Client: c}
+	copyAll := func(from, to, prefix string) {
+		_, err := j.Run(t.Context(), "copy", location.Object{Bucket: from}, false, func(ctx context.Context) (client.Version, error) {
+			return c.CopyPrefix(ctx, from, "", to, prefix)
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i := range 100 {
+		if _, err := c.Put(t.Context(), "few", fmt.Sprint(i), strings.NewReader("content")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i := range 9 {
+		copyAll("few", "some", fmt.Sprint(i, "/"))
+	}
+	for i := range 10 {
+		copyAll("some", "many", fmt.Sprint(i, "/"))
+	}
+	copyAll("many", "copy", "longer/")
+	counts := regexp.MustCompile(`checking objects before the job: (\d{4}) so far`).FindAllStringSubmatch(screen.String(), -1)
+	if len(counts) < 2 || counts[1][1] <= counts[0][1] {
+		t.Errorf("the terminal shows %q", screen.String())
+	}
+}

@@ -1,0 +1,86 @@
+package cmdutil
+
+import (
+	"context"
+	"time"
+
+	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/metaserver/api/admin"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// findLeaderTimeout bounds the search for the leader.
+const findLeaderTimeout = 10 * time.Second
+
+// ConnectLeader returns an admin client and the leader's admin address. It finds the leader through the address in
+// named, or else through the cluster's status.
+func ConnectLeader(ctx context.Context, a *app.App, named string) (*admin.Client, string, error) {
+	finding, cancel := context.WithTimeout(ctx, findLeaderTimeout)
+	defer cancel()
+	source, err := a.Trust()
+	if err != nil {
+		return nil, "", err
+	}
+	key, err := a.Key()
+	if err != nil {
+		return nil, "", err
+	}
+	c := admin.NewTLSClient(protocol.ID{}, source)
+	c.UseKey(key)
+	addr, err := findLeaderAdmin(finding, a, c, named)
+	if err != nil && finding.Err() != nil && ctx.Err() == nil {
+		err = NoLeaderWithin(findLeaderTimeout)
+	}
+	if err != nil {
+		c.Close()
+		return nil, "", err
+	}
+	return c, addr, nil
+}
+
+func findLeaderAdmin(ctx context.Context, a *app.App, c *admin.Client, named string) (string, error) {
+	if named != "" {
+		h, err := c.Hello(ctx, named)
+		switch protocol.KindOf(err) {
+		case protocol.NotFound, protocol.MethodNotAllowed:
+			return "", protocol.Errorf(protocol.InvalidArgument, "--admin: %s is not the admin address of a metaserver; `ashlar status` lists them", named)
+		}
+		if err == nil && h.LeaderAdmin == "" {
+			err = protocol.Errorf(protocol.Unavailable,
+				"metaserver %s knows no leader, so a quorum may be missing; start the metaservers that are down, then try again", h.Server)
+		}
+		return h.LeaderAdmin, err
+	}
+	sdk, err := a.OpenClient(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer sdk.Close()
+	status := &pb.ClusterStatus{}
+	if err := sdk.Ask(ctx, protocol.PathClusterStatus, &pb.ClusterStatusRequest{}, status); err != nil {
+		return "", err
+	}
+	for _, m := range status.GetMembers() {
+		if m.GetLeader() && m.GetAdminAddress() != "" {
+			return m.GetAdminAddress(), nil
+		}
+	}
+	return "", protocol.Errorf(protocol.Unavailable, "the metaservers have no leader, so a quorum may be missing; start those that are down, then try again")
+}
+
+// NoLeaderWithin returns the error for a timeout while searching for the leader.
+func NoLeaderWithin(d time.Duration) error {
+	return protocol.Errorf(protocol.Unavailable, "no leading metaserver has responded within %s", text.Duration(d))
+}
+
+// WithLeader runs fn with a client of the admin ports and the leader's address.
+func WithLeader(ctx context.Context, a *app.App, fn func(ctx context.Context, c *admin.Client, addr string) error) error {
+	c, addr, err := ConnectLeader(ctx, a, "")
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return fn(ctx, c, addr)
+}

@@ -1,0 +1,47 @@
+package cmdutil
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/internal/text"
+)
+
+// WarnUnlessEmpty prints warning to standard error, unless it is empty.
+func WarnUnlessEmpty(a *app.App, warning string) {
+	if warning != "" {
+		a.Screen.Notef("ashlar: warning: %s", warning)
+	}
+}
+
+// PrintPolicy prints a policy document without sanitizing it. That is safe because valid JSON cannot contain raw
+// terminal escape codes.
+func PrintPolicy(a *app.App, policy string) {
+	a.Screen.Printf("%s\n", strings.TrimSpace(strings.TrimPrefix(policy, "\uFEFF")))
+}
+
+// PrintBackgroundJob prints the id of a job that a command does not wait for.
+func PrintBackgroundJob(a *app.App, doing, id string) error {
+	if a.Screen.JSON {
+		return a.Screen.PrintJSONLine(map[string]string{"job": id})
+	}
+	a.Screen.Printf("%s in the background: %s\n", doing, id)
+	return nil
+}
+
+// PrintWarnings prints each warning to standard error.
+func PrintWarnings(a *app.App, warnings []string) {
+	for _, warning := range warnings {
+		a.Screen.Notef("ashlar: warning: %s", warning)
+	}
+}
+
+// NoteDropped names the items of a replaced list that the new list lacks.
+func NoteDropped(a *app.App, noun string, before, after []string) {
+	for _, item := range before {
+		if !slices.Contains(after, item) {
+			a.Screen.Notef("dropped the %s %s", noun, text.SafeName(item))
+		}
+	}
+}

@@ -1,0 +1,169 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/internal/copy/export"
+	"github.com/ashlar/ashlar/internal/backup/carry"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// history is the import of one name. A commit can only add the newest version, so versions arrive oldest first.
+type history struct {
+	*bucket
+	object string
+	queue  <-chan *export.Entry
+	// newest is the version that was the newest in the cluster at the start, or nil.
+	newest *client.VersionEntry
+	// after is the log version of the newest one now, and the precondition of the next commit.
+	after client.Version
+	// continues means that the cluster has no version, or that its newest one precedes the remaining ones in the export.
+	continues bool
+	// isOutdated means that the current object in the cluster is a noncurrent version of the export.
+	isOutdated            bool
+	hasWritten, isStopped bool
+}
+
+func (h *history) restore(ctx context.Context) error {
+	if err := h.findNewest(ctx); err != nil {
+		return err
+	}
+	for e := range h.queue {
+		if h.isStopped {
+			continue
+		}
+		if err := h.noteOutcome(*e, h.restoreVersion(ctx, *e)); err != nil {
+			return err
+		}
+	}
+	if !h.isOutdated || !h.SkipFailed || !h.isClosed && !h.hasWritten || ctx.Err() != nil {
+		return nil
+	}
+	marker := asNewVersion(export.Entry{Name: h.object, DeleteMarker: true, Latest: true})
+	h.warn(marker, "this new delete marker keeps an older version from taking the place of the lost one")
+	return h.write(ctx, marker)
+}
+
+func (h *history) findNewest(ctx context.Context) error {
+	if h.continues = true; h.wasEmpty {
+		return nil
+	}
+	v, err := h.readNewest(ctx)
+	if v != nil {
+		h.newest, h.after, h.continues = v, cmp.Or(v.First, v.Version), false
+	}
+	return err
+}
+
+// readNewest returns the newest version in the cluster, or nil.
+func (h *history) readNewest(ctx context.Context) (*client.VersionEntry, error) {
+	for v, err := range h.Client.ListVersions(ctx, h.name, client.WithPrefix(h.object), client.WithPageSize(1), client.AcceptIncomplete()) {
+		if err != nil || v.Name != h.object {
+			return nil, err
+		}
+		return &v, nil
+	}
+	return nil, nil
+}
+
+// noteOutcome reports the failure of a version. It returns the errors that end the import of the bucket.
+func (h *history) noteOutcome(e export.Entry, err error) error {
+	isRace := errors.Is(err, client.ErrPreconditionFailed) || errors.Is(err, client.ErrVersionExists)
+	switch {
+	case !isRefusal(err) || protocol.KindOf(err) == protocol.QuotaExceeded:
+		return err
+	case isRace && h.isClosed:
+		return h.secondImportError()
+	case isRace:
+		h.fail(e, "a client has changed the object during the import, and that change stays")
+		h.isStopped, h.isOutdated = true, false
+	case e.Latest || h.SkipFailed:
+		h.fail(e, "%v", err)
+	default:
+		h.fail(e, "%v; the newer versions wait for this one, unless you give --ignore-failed", err)
+		h.isStopped = true
+	}
+	return nil
+}
+
+func (h *history) restoreVersion(ctx context.Context, e export.Entry) error {
+	namesake, err := h.find(ctx, e)
+	switch {
+	case err != nil:
+		return err
+	case isSameVersion(namesake, e):
+		return h.completeVersion(ctx, e, namesake.Object)
+	case !h.Overwrite && (!h.continues || namesake != nil):
+		h.fail(e, "restoring it would replace or hide another version in this cluster; import with --overwrite, or --into a new bucket")
+		h.isStopped = h.continues
+		return nil
+	case !e.Latest && !h.isClosed && !h.AcceptWiderAccess:
+		h.withheld.Add(1)
+		h.isStopped = true
+		return nil
+	}
+	return h.write(ctx, e)
+}
+
+// find returns the version in the cluster that has the id of e, or nil.
+func (h *history) find(ctx context.Context, e export.Entry) (*client.VersionEntry, error) {
+	if h.newest == nil {
+		return nil, nil
+	}
+	o, err := h.Client.Stat(ctx, h.name, e.Name, client.WithVersionID(e.VersionID))
+	marker, isMarker := errors.AsType[*client.DeleteMarkerError](err)
+	switch {
+	case isMarker:
+		o = client.Object{VersionID: marker.VersionID, Modified: marker.Modified}
+	case errors.Is(err, client.ErrNotFound):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	}
+	return &client.VersionEntry{Entry: client.Entry{Object: o}, DeleteMarker: isMarker}, nil
+}
+
+// completeVersion handles a version that the cluster has already.
+func (h *history) completeVersion(ctx context.Context, e export.Entry, here client.Object) error {
+	h.count(func(p *s3.ImportProgress) { p.Present++ })
+	if !h.hasWritten && isSameVersion(h.newest, e) {
+		h.continues, h.isOutdated = true, !e.Latest && !e.DeleteMarker
+	}
+	if !e.DeleteMarker {
+		if err := cmp.Or(h.storePartTable(ctx, e), h.restoreAttributes(ctx, e, here)); err != nil {
+			return err
+		}
+	}
+	switch {
+	case !e.Latest || !h.hasWritten && hasSameContent(h.newest, e):
+		return nil
+	case !h.Overwrite:
+		h.fail(e, "this version is here, but a newer one hides it; --overwrite stores it again as the newest")
+		return nil
+	}
+	return h.write(ctx, asNewVersion(e))
+}
+
+// asNewVersion gives e another id and the present date. A lock stays with the original version.
+func asNewVersion(e export.Entry) export.Entry {
+	e.VersionID, e.Modified, e.Lock = "restored-"+rand.Text(), time.Now(), client.Lock{}
+	return e
+}
+
+// isSameVersion also compares date and content, because the id "null" is reused, and two clusters may assign one id.
+func isSameVersion(v *client.VersionEntry, e export.Entry) bool {
+	return v != nil && cmp.Or(v.VersionID, protocol.NullVersionID) == e.VersionID && v.Modified.Equal(e.Modified) && hasSameContent(v, e)
+}
+
+func hasSameContent(v *client.VersionEntry, e export.Entry) bool {
+	if v.DeleteMarker || e.DeleteMarker {
+		return v.DeleteMarker == e.DeleteMarker
+	}
+	return carry.Content.Same(v.Object, e.Object()) && protocol.ETag(v.UserMetadata[protocol.ETagKey], v.Digest, cmp.Or(v.First, v.Version)) == e.ETag
+}

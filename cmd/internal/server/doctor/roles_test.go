@@ -1,0 +1,39 @@
+package doctor
+
+import (
+	"testing"
+
+	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/cmd/internal/server/monitor"
+	"github.com/ashlar/ashlar/internal/health/advice"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+func TestAnEndedTrialDoesNotConcernAClusterThatResponds(t *testing.T) {
+	const address = "10.0.0.1:7400"
+	cluster := protocol.ID{1}
+	status := &pb.ClusterStatus{Members: []*pb.MetaMember{{Id: "one", ClientAddress: address}}}
+	for _, one := range []struct {
+		name     string
+		change   func(*diagnosis.Machine)
+		concerns bool
+	}{
+		{"was killed", func(*diagnosis.Machine) {}, false},
+		{"has never started", func(m *diagnosis.Machine) { m.Cluster = protocol.ID{} }, false},
+		{"runs", func(m *diagnosis.Machine) { m.IsRunning = true }, true},
+		{"has a unit", func(m *diagnosis.Machine) { m.Place.Unit = &advice.Unit{} }, true},
+		{"has a unit, and has never reached the cluster", func(m *diagnosis.Machine) {
+			m.Place.Unit, m.Cluster, m.Peers = &advice.Unit{}, protocol.ID{}, []string{"mistyped:7400"}
+		}, true},
+		{"joins", func(m *diagnosis.Machine) { m.AdminPeers = []string{"10.0.0.1:7430"} }, true},
+	} {
+		m := diagnosis.Machine{Process: diagnosis.Process{Role: diagnosis.Gateway}, Cluster: cluster, Peers: []string{address}}
+		one.change(&m)
+		c := Checkup{App: &app.App{}}
+		if got := c.concernsRole(monitor.Report{Machine: m}, cluster, status); got != one.concerns {
+			t.Errorf("a gateway that %s concerns the cluster: %t", one.name, got)
+		}
+	}
+}
