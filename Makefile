@@ -159,7 +159,7 @@ s3-tests: ## Ceph's S3 tests against the gateway; SUITE is a clone of github.com
 
 mutants: ## leave out one rule at a time; the simulation and the scenarios have to notice each
 	$(GO) test $(MUTANTS) -vet=all -count=1 -timeout 2h -run 'TestWhy|TestRule' ./metaserver/state ./metaserver/api ./metaserver/replica ./blockserver \
-		./metaserver/internal/succession
+		./metaserver/replica/succession
 	$(GO) test $(MUTANTS) -vet=all -count=1 -v -timeout 2h -run TestMutants ./integration/sim/...
 	$(FULL) -timeout 2h -run TestMutants ./integration/rights ./integration/mutants -mutants
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/cluster/joining"
-	"github.com/ashlar/ashlar/metaserver/internal/credentials"
+	"github.com/ashlar/ashlar/metaserver/credentials"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust/join"

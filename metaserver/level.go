@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
-	"github.com/ashlar/ashlar/metaserver/internal/upgrade"
+	"github.com/ashlar/ashlar/metaserver/dispatch/upgrade"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/ashlar/ashlar/internal/disk/durablefile"
-	"github.com/ashlar/ashlar/metaserver/internal/credentials"
+	"github.com/ashlar/ashlar/metaserver/credentials"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )

@@ -18,7 +18,7 @@ import (
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/internal/security/securerandom"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
-	"github.com/ashlar/ashlar/metaserver/internal/credentials"
+	"github.com/ashlar/ashlar/metaserver/credentials"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

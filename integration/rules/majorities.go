@@ -9,13 +9,13 @@ import (
 
 // majorityCounters are the packages that may count a majority of the metaservers, each for one question.
 var majorityCounters = map[string]string{
-	"metaserver/replica":             "Raft itself",
-	"metaserver/internal/succession": "whether the leader gives way",
-	"metaserver/internal/suffrage":   "which metaservers vote",
-	"metaserver/api/survival":        "which losses and stops the cluster survives",
-	"metaserver/api/findings":        "how many voters are missing",
-	"metaserver":                     "whether a recovery from survivors is needed",
-	"internal/health/verdict":        "whether lost metaservers can be given up",
+	"metaserver/replica":            "Raft itself",
+	"metaserver/replica/succession": "whether the leader gives way",
+	"metaserver/replica/suffrage":   "which metaservers vote",
+	"metaserver/api/survival":       "which losses and stops the cluster survives",
+	"metaserver/api/findings":       "how many voters are missing",
+	"metaserver":                    "whether a recovery from survivors is needed",
+	"internal/health/verdict":       "whether lost metaservers can be given up",
 }
 
 var namesVoters = regexp.MustCompile(`(?i)voter|member|electors|quorum|majority`)
@@ -31,7 +31,7 @@ func CheckMajorities(t *Tree) []Finding {
 		p.eachOwnFile(func(f *File) {
 			ast.Inspect(f.Syntax, func(n ast.Node) bool {
 				if countsMajority(n) {
-					out = append(out, Finding{t.position(n.Pos()), "counts a majority; ask the leader (metaserver/internal/stopping), or use package survival"})
+					out = append(out, Finding{t.position(n.Pos()), "counts a majority; ask the leader (metaserver/api/stopping), or use package survival"})
 				}
 				return true
 			})

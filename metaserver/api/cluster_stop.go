@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/internal/health/lastcopies"
+	"github.com/ashlar/ashlar/metaserver/api/stopping"
 	"github.com/ashlar/ashlar/metaserver/api/survival"
-	"github.com/ashlar/ashlar/metaserver/internal/catchup"
-	"github.com/ashlar/ashlar/metaserver/internal/stopping"
+	"github.com/ashlar/ashlar/metaserver/replica/catchup"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

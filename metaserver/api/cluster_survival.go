@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/metaserver/api/findings"
 	"github.com/ashlar/ashlar/metaserver/api/survival"
-	"github.com/ashlar/ashlar/metaserver/internal/mirror"
+	"github.com/ashlar/ashlar/metaserver/mirror"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/backup/exportrecord"
-	"github.com/ashlar/ashlar/metaserver/internal/gc"
+	"github.com/ashlar/ashlar/metaserver/schedule/gc"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/ashlar/ashlar/internal/s3/awsquery"
-	"github.com/ashlar/ashlar/metaserver/internal/iam"
+	"github.com/ashlar/ashlar/metaserver/api/iam"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/internal/s3/awsquery"
-	"github.com/ashlar/ashlar/metaserver/internal/oidc"
+	"github.com/ashlar/ashlar/metaserver/api/oidc"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ashlar/ashlar/metaserver/internal/gc"
+	"github.com/ashlar/ashlar/metaserver/schedule/gc"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

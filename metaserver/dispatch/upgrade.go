@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/internal/cluster/release"
-	"github.com/ashlar/ashlar/metaserver/internal/upgrade"
+	"github.com/ashlar/ashlar/metaserver/dispatch/upgrade"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"

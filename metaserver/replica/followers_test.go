@@ -20,7 +20,7 @@ import (
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/internal/security/securerandom"
-	"github.com/ashlar/ashlar/metaserver/internal/catchup"
+	"github.com/ashlar/ashlar/metaserver/replica/catchup"
 	"github.com/ashlar/ashlar/protocol"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/metaserver/internal/succession"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
+	"github.com/ashlar/ashlar/metaserver/replica/succession"
 )
 
 // slowDisk is a disk on which each write takes some time.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ashlar/ashlar/metaserver/internal/catchup"
+	"github.com/ashlar/ashlar/metaserver/replica/catchup"
 )
 
 // Raft shortens the log after each snapshot, whatever a follower still needs. One that took longer than that to receive

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ashlar/ashlar/metaserver/internal/gc"
 	"github.com/ashlar/ashlar/metaserver/schedule"
+	"github.com/ashlar/ashlar/metaserver/schedule/gc"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 )
 

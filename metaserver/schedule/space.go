@@ -4,7 +4,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/ashlar/ashlar/metaserver/internal/gc"
+	"github.com/ashlar/ashlar/metaserver/schedule/gc"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 )

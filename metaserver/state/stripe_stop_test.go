@@ -3,8 +3,8 @@ package state_test
 import (
 	"testing"
 
+	"github.com/ashlar/ashlar/metaserver/api/stopping"
 	"github.com/ashlar/ashlar/metaserver/api/survival"
-	"github.com/ashlar/ashlar/metaserver/internal/stopping"
 	"github.com/ashlar/ashlar/metaserver/state"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/ashlar/ashlar/internal/security/atrest"
-	"github.com/ashlar/ashlar/metaserver/internal/tablefile"
+	"github.com/ashlar/ashlar/metaserver/table/tablefile"
 )
 
 // encryptedFS encrypts the content of all files (package tablefile). Pebble sees only plaintext sizes and offsets. The

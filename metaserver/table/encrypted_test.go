@@ -12,8 +12,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/ashlar/ashlar/internal/security/atrest"
-	"github.com/ashlar/ashlar/metaserver/internal/tablefile"
 	"github.com/ashlar/ashlar/metaserver/table"
+	"github.com/ashlar/ashlar/metaserver/table/tablefile"
 	"github.com/ashlar/ashlar/metaserver/table/tabletest"
 )
 

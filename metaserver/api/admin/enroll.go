@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ashlar/ashlar/metaserver/internal/admission"
+	"github.com/ashlar/ashlar/metaserver/api/admission"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"

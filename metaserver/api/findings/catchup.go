@@ -7,7 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/text"
-	"github.com/ashlar/ashlar/metaserver/internal/catchup"
+	"github.com/ashlar/ashlar/metaserver/replica/catchup"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ashlar/ashlar/metaserver/internal/catchup"
+	"github.com/ashlar/ashlar/metaserver/replica/catchup"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -5,7 +5,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/ashlar/ashlar/metaserver/internal/stopping"
+	"github.com/ashlar/ashlar/metaserver/api/stopping"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/metaserver/table"

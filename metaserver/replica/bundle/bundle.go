@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/internal/disk/systemfile"
-	"github.com/ashlar/ashlar/metaserver/internal/tablefile"
 	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/table/tablefile"
 	"github.com/ashlar/ashlar/protocol"
 )
 

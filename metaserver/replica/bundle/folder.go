@@ -6,7 +6,7 @@ import (
 	"regexp"
 
 	"github.com/ashlar/ashlar/internal/security/atrest"
-	"github.com/ashlar/ashlar/metaserver/internal/tablefile"
+	"github.com/ashlar/ashlar/metaserver/table/tablefile"
 )
 
 // Folder is the folder of a checkpoint. Its stream is the same whether it is encrypted or not.

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/internal/security/atrest"
-	"github.com/ashlar/ashlar/metaserver/internal/tablefile"
+	"github.com/ashlar/ashlar/metaserver/table/tablefile"
 	"github.com/ashlar/ashlar/protocol"
 )
 
