@@ -66,5 +66,5 @@
 //	website    static websites
 //	programs   what particular S3 clients need
 //	import     the importer
-//	move       reads, listings and changes of names that a stopped MinIO still has (internal/minio/moving)
+//	move       reads, listings and changes of names that a stopped MinIO still has (client/s3/moving)
 package s3

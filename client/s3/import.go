@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/client/s3/internal/md5lanes"
-	"github.com/ashlar/ashlar/internal/backup/carry"
+	"github.com/ashlar/ashlar/client/s3/moving"
 	"github.com/ashlar/ashlar/internal/backup/importrecord"
-	"github.com/ashlar/ashlar/internal/minio/moving"
 	"github.com/ashlar/ashlar/internal/pacing/bwlimit"
 	"github.com/ashlar/ashlar/internal/pacing/outage"
 	"github.com/ashlar/ashlar/internal/s3/remote"

@@ -16,9 +16,9 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/client/s3/moving"
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/tier"
-	"github.com/ashlar/ashlar/internal/minio/moving"
 )
 
 func testImportRepeated(t *testing.T, w *importWorld) {

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/backup/carry"
+	"github.com/ashlar/ashlar/client/carry"
+	"github.com/ashlar/ashlar/client/s3/moving"
 	"github.com/ashlar/ashlar/internal/minio/miniofolder"
-	"github.com/ashlar/ashlar/internal/minio/moving"
 	"github.com/ashlar/ashlar/internal/pacing/bwlimit"
 	"github.com/ashlar/ashlar/internal/s3/remote"
 	"github.com/ashlar/ashlar/protocol"

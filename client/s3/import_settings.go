@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/backup/carry"
+	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/internal/minio/miniopolicy"
 	"github.com/ashlar/ashlar/internal/pacing/outage"
 	"github.com/ashlar/ashlar/internal/s3/remote"

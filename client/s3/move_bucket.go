@@ -6,8 +6,8 @@ import (
 	"io"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3/moving"
 	"github.com/ashlar/ashlar/internal/minio/miniofolder"
-	"github.com/ashlar/ashlar/internal/minio/moving"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 )

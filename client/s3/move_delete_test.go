@@ -7,7 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/internal/minio/moving"
+	"github.com/ashlar/ashlar/client/s3/moving"
 )
 
 func (w *world) listIDs(bucket, query string) (ids []string) {

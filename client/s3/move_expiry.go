@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/client/s3/moving"
 	"github.com/ashlar/ashlar/internal/minio/miniofolder"
-	"github.com/ashlar/ashlar/internal/minio/moving"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/client/s3/moving"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/minio/movemark"
-	"github.com/ashlar/ashlar/internal/minio/moving"
 )
 
 func TestOthersWaitForTheMove(t *testing.T) {

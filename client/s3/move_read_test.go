@@ -17,10 +17,10 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/client/s3/moving"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/minio/miniofolder"
 	"github.com/ashlar/ashlar/internal/minio/miniofolder/miniotest"
-	"github.com/ashlar/ashlar/internal/minio/moving"
 )
 
 // unmoved is a cluster with the settings of a MinIO, and none of its objects. The test moves those by hand.

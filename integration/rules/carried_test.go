@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/backup/carry"
+	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -74,7 +74,7 @@ var notProperties = map[string]string{
 		"record.Trashed.due_unix_ms record.Trashed.due_elapsed_ms",
 }
 
-const howToDescribe = `If users would miss it after a copy, make it a property in internal/backup/carry (bucket.go or version.go), give that a verdict in
+const howToDescribe = `If users would miss it after a copy, make it a property in client/carry (bucket.go or version.go), give that a verdict in
 replicate.go, import.go and within.go, and add the field to "fieldsOfProperties" in integration/rules/carried_test.go. Otherwise add it to "notProperties" there.`
 
 // fieldsOfBucketsAndVersions lists the fields of the stored rows and of the SDK's types.
@@ -120,7 +120,7 @@ func TestCopiesKnowEveryField(t *testing.T) {
 	for number, name := range pb.SettingKind_name {
 		// The standby setting holds other properties until a promotion.
 		if number != 0 && pb.SettingKind(number) != pb.SettingKind_SETTING_KIND_STANDBY && !slices.ContainsFunc(carry.BucketProperties, func(p *carry.BucketProperty) bool { return carry.KindOf(p) == pb.SettingKind(number) }) {
-			t.Errorf("No property describes %s. Add one to internal/backup/carry/bucket.go, with verdicts in replicate.go and import.go.", name)
+			t.Errorf("No property describes %s. Add one to client/carry/bucket.go, with verdicts in replicate.go and import.go.", name)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // From feature level 4 on, commands that copy or restore an object obey BlockPublicAcls, and count the properties that
-// the new version loses. Package internal/backup/carry lists the properties that each command preserves.
+// the new version loses. Package client/carry lists the properties that each command preserves.
 
 // withoutBlockedGrants returns the attributes that a new version in bucket may inherit. It removes the ACL's public
 // entries if the bucket has BlockPublicAcls. Refusing the version instead would make its data impossible to restore.

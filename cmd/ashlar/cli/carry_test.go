@@ -12,10 +12,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/integration/tier"
-	"github.com/ashlar/ashlar/internal/backup/carry"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -142,7 +142,7 @@ func checkVerdicts[T any](t *testing.T, run string, verdicts carry.Verdicts[T], 
 			}
 		}
 		if p.Has(source) && p.Same(source, target) != want {
-			t.Errorf("%s: the %s has arrived: %v. The verdict in internal/backup/carry is %+v.", run, p.Name, !want, v)
+			t.Errorf("%s: the %s has arrived: %v. The verdict in client/carry is %+v.", run, p.Name, !want, v)
 		}
 	}
 }

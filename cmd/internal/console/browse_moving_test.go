@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/minio/moving"
+	"github.com/ashlar/ashlar/client/s3/moving"
 )
 
 func TestMovingBucketIsNotShownAsWhole(t *testing.T) {

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/client/s3/moving"
 	"github.com/ashlar/ashlar/cmd/internal/report/movestatus"
 	"github.com/ashlar/ashlar/cmd/internal/server/control"
-	"github.com/ashlar/ashlar/internal/minio/moving"
 )
 
 // Mover is the part of a Provisioner that moves MinIO's objects in while clients are served.

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
@@ -15,7 +16,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/copy/export/restore"
 	"github.com/ashlar/ashlar/cmd/internal/minio/minioimport"
 	"github.com/ashlar/ashlar/cmd/internal/report"
-	"github.com/ashlar/ashlar/internal/backup/carry"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )

@@ -2,8 +2,8 @@ package cmdutil
 
 import (
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/cmd/internal/app"
-	"github.com/ashlar/ashlar/internal/backup/carry"
 )
 
 // NoteLeftOut prints a line for each property that a copy or restore did not preserve.

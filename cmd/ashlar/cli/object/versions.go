@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/location"
 	"github.com/ashlar/ashlar/cmd/internal/report/query"
-	"github.com/ashlar/ashlar/internal/backup/carry"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3/moving"
 	"github.com/ashlar/ashlar/cmd/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/internal/report/query"
-	"github.com/ashlar/ashlar/internal/minio/moving"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

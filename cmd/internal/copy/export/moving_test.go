@@ -3,7 +3,7 @@ package export
 import (
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/minio/moving"
+	"github.com/ashlar/ashlar/client/s3/moving"
 )
 
 func TestExportWaitsForMoveFromMinIO(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/backup/carry"
+	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/internal/pacing/outage"
 	"github.com/ashlar/ashlar/protocol"

@@ -7,8 +7,8 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
+	"github.com/ashlar/ashlar/client/s3/moving"
 	"github.com/ashlar/ashlar/internal/minio/movemark"
-	"github.com/ashlar/ashlar/internal/minio/moving"
 )
 
 func TestReplicationWaitsForMoveFromMinIO(t *testing.T) {

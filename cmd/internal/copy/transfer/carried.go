@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/localfs"
-	"github.com/ashlar/ashlar/internal/backup/carry"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

@@ -10,9 +10,9 @@ import (
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/client/s3/moving"
 	"github.com/ashlar/ashlar/cmd/internal/minio/minioimport"
 	"github.com/ashlar/ashlar/cmd/internal/report/movestatus"
-	"github.com/ashlar/ashlar/internal/minio/moving"
 )
 
 const (

@@ -17,11 +17,11 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/client/s3/moving"
 	"github.com/ashlar/ashlar/cmd/internal/report/movestatus"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/minio/miniofolder/miniotest"
-	"github.com/ashlar/ashlar/internal/minio/moving"
 )
 
 // bed has MinIO's drives and a cluster. Each start stands for a new process.

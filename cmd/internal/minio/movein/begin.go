@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/client/s3/moving"
 	"github.com/ashlar/ashlar/cmd/internal/minio/minioimport"
 	"github.com/ashlar/ashlar/cmd/internal/report/movestatus"
-	"github.com/ashlar/ashlar/internal/minio/moving"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3/moving"
 	"github.com/ashlar/ashlar/internal/disk/hung"
 	"github.com/ashlar/ashlar/internal/minio/miniofolder"
-	"github.com/ashlar/ashlar/internal/minio/moving"
 )
 
 // openTimeout bounds the wait for MinIO's drives, of which one may hang, once the store can serve without them. It

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/client/s3/moving"
 	"github.com/ashlar/ashlar/cmd/internal/report/movestatus"
 	"github.com/ashlar/ashlar/internal/disk/syncfs"
 	"github.com/ashlar/ashlar/internal/minio/miniofolder"
-	"github.com/ashlar/ashlar/internal/minio/moving"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

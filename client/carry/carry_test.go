@@ -29,7 +29,7 @@ func checkVerdicts[T any](t *testing.T, path *Path, verdicts Verdicts[T]) {
 	for _, p := range describe[T]() {
 		switch v := verdicts[p]; {
 		case v.Fate == 0:
-			t.Errorf("%s neither carries the %s nor leaves it out. Add a verdict to its Path in internal/backup/carry.", path.Name, p.Name)
+			t.Errorf("%s neither carries the %s nor leaves it out. Add a verdict to its Path in client/carry.", path.Name, p.Name)
 		case v.Fate != Carried && v.Reason == "", (v.Fate == Conditional || v.Fate == LeftOut) && v.Advice == "":
 			t.Errorf("%s does not always carry the %s. Its verdict must say why, and what to do.", path.Name, p.Name)
 		}
@@ -43,7 +43,7 @@ func checkVerdicts[T any](t *testing.T, path *Path, verdicts Verdicts[T]) {
 
 // TestManual compares the end of the manual's page with the verdicts. UPDATE=1 writes it.
 func TestManual(t *testing.T) {
-	const page, mark = "../../../docs/reference/copies.md", "<!-- The rest is generated: UPDATE=1 go test ./internal/backup/carry -->\n"
+	const page, mark = "../../docs/reference/copies.md", "<!-- The rest is generated: UPDATE=1 go test ./client/carry -->\n"
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
@@ -67,7 +67,7 @@ func TestManual(t *testing.T) {
 			t.Fatal(err)
 		}
 	case string(text) != want:
-		t.Errorf("%s differs from the verdicts. Run: UPDATE=1 go test ./internal/backup/carry", page)
+		t.Errorf("%s differs from the verdicts. Run: UPDATE=1 go test ./client/carry", page)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/backup/carry"
+	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/internal/minio/miniofolder"
 	"github.com/ashlar/ashlar/internal/minio/movemark"
 	"github.com/ashlar/ashlar/protocol"
