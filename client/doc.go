@@ -83,4 +83,27 @@
 //   - Bounded. Puts and read-ahead stay within the memory budget, and erasure-coded writes within a separate one,
 //     whatever the size of the objects and the number of calls. Beyond the budget, each Reader holds at most two blocks
 //     plus those that ReadAt caches, and each Writer holds one. Every retry has a named limit.
+//
+// # Files
+//
+// A file's name begins with its subject:
+//
+//   - client: the connection, options, errors, memory budgets and statistics.
+//   - put: the way of an upload, which begins in put.go.
+//   - get: the way of a download, which begins in get.go.
+//   - hold: keeps blocks from being collected while a put or a get needs them.
+//   - object: what describes an object, and Stat.
+//   - list: listings and search.
+//   - delete: deletes and the trash.
+//   - copy: copies, moves and compositions of single objects.
+//   - prefix: jobs that delete, copy, restore or undo all names with a prefix.
+//   - bucket: buckets, their settings and forks.
+//   - version: versioning and object lock.
+//   - snapshot: snapshots, and reads of the past.
+//   - feed: the change feed and notifications.
+//   - block: single blocks and their repair.
+//   - stripe: erasure coding at write time.
+//   - import: what imports and replication need.
+//   - fs: a bucket as an fs.FS.
+//   - example: the examples of the documentation.
 package client

@@ -29,8 +29,7 @@ func inConsole(more ...string) []string {
 	return withSDK(append(more, program+"console/web", program+"setup/bucketsetting", program+"report")...)
 }
 
-// rooms lists the folders of the tree. The first match counts, so inner folders come
-// before outer ones.
+// rooms lists the folders of the tree. The innermost match counts.
 var rooms = []room{
 	// The command. Only cli knows all three products, and only main and the manual know cli.
 	// The groups of commands share code only through cmdutil.
@@ -172,7 +171,6 @@ var rooms = []room{
 	{"internal/backup/backupparts", []string{"protocol", "protocol/pb"}},
 	{"internal/network/links", []string{"protocol/pb"}},
 	{"internal/network/prober", []string{"protocol/pb", "protocol/trust"}},
-	{"client/carry", []string{"client", "protocol", "protocol/lifecycle", "protocol/pb"}},
 	{"internal/health/damage", []string{"protocol", "protocol/pb", "protocol/rpc"}},
 	{"internal/block/inprocess", []string{"protocol", "protocol/pb", "protocol/trust"}},
 	{"internal/logging/auditlog", []string{"protocol", "protocol/access", "protocol/pb"}},
@@ -187,7 +185,6 @@ var rooms = []room{
 	{"internal/minio/miniofolder", nil},
 	{"internal/minio/minioseal", nil},
 	{"internal/minio/movemark", []string{"protocol", "protocol/pb"}},
-	{"client/s3/moving", []string{"client", "protocol"}},
 	{"internal/backup/exportaccess", nil},
 	{"internal/backup/exportrecord", []string{"protocol/pb"}},
 	{"internal/backup/pointintime", []string{"protocol"}},
@@ -215,24 +212,22 @@ var rooms = []room{
 	{"metaserver/state/placement", []string{"protocol"}},
 	{"metaserver/state", []string{"protocol", "protocol/access", "protocol/lifecycle", "protocol/pb", "protocol/retention", "metaserver/state/..."}},
 	{"metaserver/schedule", []string{"protocol", "protocol/pb", "metaserver/state/...", "metaserver/schedule/gc"}},
-	{"metaserver/table", []string{"protocol", "metaserver/state/...", "metaserver/table/...", "metaserver/table/tablefile"}},
+	{"metaserver/table", []string{"protocol", "metaserver/state/...", "metaserver/table/..."}},
 	{
 		"metaserver/replica", []string{
-			"protocol/...", "metaserver/state/...", "metaserver/table", "metaserver/replica/...", "metaserver/replica/catchup",
-			"metaserver/replica/succession", "metaserver/table/tablefile",
+			"protocol/...", "metaserver/state/...", "metaserver/table", "metaserver/replica/...", "metaserver/table/tablefile",
 		},
 	},
 	{
 		"metaserver/dispatch", []string{
 			"protocol/...", "metaserver/state/...", "metaserver/schedule", "metaserver/replica", "metaserver/dispatch/...",
-			"metaserver/schedule/gc", "metaserver/dispatch/upgrade",
+			"metaserver/schedule/gc",
 		},
 	},
 	{
 		"metaserver/api", []string{
 			"protocol/...", "metaserver/state/...", "metaserver/replica", "metaserver/schedule", "metaserver/dispatch/...", "metaserver/api/...",
-			"metaserver/schedule/gc", "metaserver/api/iam", "metaserver/api/minioadmin", "metaserver/api/oidc", "metaserver/api/reservation",
-			"metaserver/api/admission", "metaserver/replica/catchup", "metaserver/api/pastfindings", "metaserver/api/stopping",
+			"metaserver/schedule/gc", "metaserver/replica/catchup",
 			"metaserver/mirror",
 		},
 	},
@@ -262,6 +257,8 @@ var rooms = []room{
 	{"blockserver/orders", []string{"protocol/...", "blockserver/store", "blockserver/internal/pieces"}},
 	{"blockserver", []string{"protocol/...", "blockserver/..."}},
 
+	{"client/carry", []string{"client", "protocol", "protocol/lifecycle", "protocol/pb"}},
+	{"client/s3/moving", []string{"client", "protocol"}},
 	{"client", []string{"protocol/...", "client/..."}},
 }
 
@@ -275,7 +272,6 @@ var owners = map[string][]string{
 	"github.com/coreos/go-oidc":        {"metaserver/api/oidc"},
 	"github.com/go-jose/go-jose":       {"metaserver/api/oidc"},
 	"golang.org/x/oauth2":              {"metaserver/api/oidc"},
-	"github.com/spf13/cobra":           {"cmd"},
 	"lukechampine.com/blake3":          {"protocol", "internal/block/blockindex"},
 }
 
@@ -308,12 +304,13 @@ func CheckArrows(t *Tree) []Finding {
 }
 
 func roomOf(dir string) *room {
-	for i := range rooms {
-		if isWithin(dir, rooms[i].dir) {
-			return &rooms[i]
+	var innermost *room
+	for i, r := range rooms {
+		if isWithin(dir, r.dir) && (innermost == nil || isWithin(r.dir, innermost.dir)) {
+			innermost = &rooms[i]
 		}
 	}
-	return nil
+	return innermost
 }
 
 // explainArrow says why an import is wrong, or returns "".

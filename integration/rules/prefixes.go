@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -31,9 +32,9 @@ func CheckPrefixes(dir string) ([]Finding, error) {
 	var out []Finding
 	for _, file := range files {
 		name := filepath.Base(file)
-		prefix, _, _ := strings.Cut(name, "_")
+		prefix, _, _ := strings.Cut(strings.TrimSuffix(name, ".go"), "_")
 		used[prefix] = true
-		if !listed[prefix] && name != "doc.go" && name != "export_test.go" {
+		if !listed[prefix] && !slices.Contains([]string{"doc.go", "export_test.go", "main_test.go"}, name) {
 			out = append(out, Finding{name, "has an unknown prefix: name it FEATURE_VERB.go, or list the new feature in doc.go"})
 		}
 	}

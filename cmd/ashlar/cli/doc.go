@@ -5,7 +5,7 @@
 // Tests that run the whole command tree are in this package.
 //
 // A command reads its flags, sends requests through the SDK or starts a server, and
-// prints the response. Larger parts have packages: transfer copies folders, bench measures.
+// prints the response. The work itself is in the layers of cmd/internal.
 //
 // Invariants:
 //   - Results go to standard output, and nothing else does.

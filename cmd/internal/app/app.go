@@ -4,6 +4,8 @@
 // Package cli makes one App per run and passes it to every command. There are no
 // globals.
 //
+// This is the lowest layer of cmd/internal, so it imports no other. It is the only one that knows flags.
+//
 // Invariants. An exit code tells a script what it can do next, and never changes its
 // meaning. An error goes to standard error, names its cause, and says what to do next
 // if there is something.

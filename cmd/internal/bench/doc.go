@@ -1,6 +1,8 @@
 // Package bench measures a cluster or any S3 endpoint and, in the same run, the machine
 // below it. So each figure can be compared with what the machine can do.
 //
+// This layer may import the layers from setup down.
+//
 // A run is a list of measurements. Each one starts a number of workers that repeat one
 // operation (see Ops) for a while, and counts operations, bytes
 // and latencies. Before and after, it reads the CPU time of this process and of the

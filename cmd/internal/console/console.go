@@ -3,6 +3,8 @@
 // Package web is the framework, and states the invariants. Each other package below has a group of pages, which
 // pages.go lists. Pages are html/template, CSS and small JavaScript modules. They are embedded, and need no build step.
 //
+// This layer may import the layers from recovery down, so it knows nothing of the server.
+//
 // The tests that open pages are all in this package, so that the cluster that they need is linked once. A package below
 // has only the tests of its unexported parts.
 package console

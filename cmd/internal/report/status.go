@@ -1,6 +1,8 @@
 // Package report defines the JSON documents that the command prints with -o json, except
 // for those that are types of the SDK. Scripts rely on the field names.
 //
+// This layer has what both the command and the console show. It may import only the layer app.
+//
 // Invariant: a field keeps its name and unit forever; new fields may be added. Sizes are bytes, versions are
 // GENERATION.COUNTER, ids are hexadecimal digits.
 package report

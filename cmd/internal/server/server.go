@@ -3,7 +3,7 @@
 // [Run] is the whole server. `ashlar s3`, `ashlar console` and `ashlar dev` use its parts: [OpenGateway] and
 // [OpenConsolePort]. Flags and printing are in package cli; errors name the flag that the user must change.
 //
-// The packages below it:
+// This layer may import the layers from console down. Its packages:
 //
 //   - machine runs the roles of one machine.
 //   - disks keeps its disks, and ports lays out its ports.

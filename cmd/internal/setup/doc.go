@@ -1,0 +1,5 @@
+// Package setup is the layer of settings. bucketsetting and identitysetting each have the one table that flags, setup
+// files and the console share. apply makes a cluster what a setup file says.
+//
+// It may import the layers report and app.
+package setup

@@ -1,0 +1,3 @@
+package text
+
+import _ "github.com/ashlar/ashlar/client"
