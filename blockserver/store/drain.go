@@ -181,6 +181,7 @@ func (s *Store) Drain(ctx context.Context, m Mover) error {
 		if dr == nil || dr.isDone.Load() || d.checkUsable() != nil {
 			continue
 		}
+		dr.problem.Store(nil) // A pass can take days, and the last one's problem may be gone.
 		err := s.moveAll(ctx, d, dr, m)
 		if err == nil {
 			err = s.changeDisk(ctx, d.id(), func(d *disk) error { return s.handOver(ctx, d) })
@@ -191,7 +192,6 @@ func (s *Store) Drain(ctx context.Context, m Mover) error {
 			continue
 		}
 		s.log.Info("the disk is drained", "path", d.path)
-		dr.problem.Store(nil)
 		dr.isDone.Store(true)
 	}
 	return failed

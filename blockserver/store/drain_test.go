@@ -279,6 +279,26 @@ func TestADrainWaitsForSpace(t *testing.T) {
 	noError(t, w.finish())
 }
 
+func TestADrainThatMovesAgainShowsNoProblem(t *testing.T) {
+	t.Parallel()
+	w := newSwap(t, atrest.Keys{}, nil, manyBlocks(10))
+	noError(t, w.begin())
+	w.store.EndRegistration()
+	if err := w.drain(); err == nil || w.store.Disk(1).Drain.Problem == "" {
+		t.Fatalf("a drain of a node that is not registered: %v", err)
+	}
+	noError(t, w.store.SetRegistration(storetest.Cluster, storetest.Node, 2, []uint32{0, 1}))
+	var atLastMove atomic.Pointer[store.DrainState]
+	admit := func(context.Context, int) (func(), error) {
+		atLastMove.Store(w.store.Disk(1).Drain)
+		return func() {}, nil
+	}
+	noError(t, w.store.Drain(t.Context(), store.Mover{Admit: admit}))
+	if problem := atLastMove.Load().Problem; problem != "" {
+		t.Errorf("blocks move, but the drain is said to wait: %s", problem)
+	}
+}
+
 func TestADrainToASmallDiskIsRefused(t *testing.T) {
 	t.Parallel()
 	w := newSwap(t, atrest.Keys{}, nil, manyBlocks(10))
