@@ -8,6 +8,17 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
+// The disk may be removed after the command has found its node.
+func TestTheFolderOfARemovedDiskDoesNotNameItsNode(t *testing.T) {
+	left := []report.Disk{{Path: "/srv/new/blocks", State: "works"}}
+	if (&oneDisk{folder: "/srv/old"}).isWholeNode(left) {
+		t.Error("the folder of a removed disk names the whole node")
+	}
+	if !(&oneDisk{folder: "/srv/new"}).isWholeNode(left) {
+		t.Error("the folder of the only disk does not name the node")
+	}
+}
+
 func TestPickDisk(t *testing.T) {
 	all := []report.Disk{{Disk: "5ad1", State: "missing"}, {Disk: "5a00", State: "works"}, {Disk: "77", State: "failed"}}
 	for name, want := range map[string]protocol.Kind{

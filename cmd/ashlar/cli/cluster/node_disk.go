@@ -49,7 +49,7 @@ func acceptDisks(a *app.App, cmd *cobra.Command, run func(context.Context, *oneD
 			if err != nil {
 				return err
 			}
-			if len(all) == 1 {
+			if d.isWholeNode(all) {
 				return runForNode(cmd, []string{fmt.Sprint(number)})
 			}
 			if err := d.findIn(all); err != nil {
@@ -68,6 +68,11 @@ func (d *oneDisk) readAll(ctx context.Context) (all []report.Disk, err error) {
 		return err
 	})
 	return all, err
+}
+
+// isWholeNode reports whether the folder is that of the node's only disk.
+func (d *oneDisk) isWholeNode(all []report.Disk) bool {
+	return len(all) == 1 && isFolderOf(d.folder, all[0].Path)
 }
 
 // findIn updates d.now, and refuses a disk that does not work.
