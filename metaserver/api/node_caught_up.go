@@ -46,9 +46,20 @@ func (a *API) nodeCaughtUp(ctx context.Context, q *pb.NodeStopRequest) (*pb.Node
 // canRestoreCopies reports whether waiting is enough for all blocks to get their copies.
 func canRestoreCopies(status *pb.ClusterStatus) bool {
 	up := slices.DeleteFunc(slices.Clone(status.GetNodes()), func(n *pb.BlockNode) bool { return n.GetState() != pb.NodeState_NODE_STATE_UP })
-	isObstacle := func(n *pb.BlockNode) bool {
-		return !n.GetReachable() || n.GetFull() || n.GetBadDisks() > 0 || n.GetState() == pb.NodeState_NODE_STATE_MAINTENANCE
-	}
 	isPaused := status.GetPausedClasses()&(1<<state.ClassRedundancy|1<<state.ClassRebuild) != 0
-	return !isPaused && len(up) >= int(status.GetRedundancy()) && !slices.ContainsFunc(status.GetNodes(), isObstacle)
+	return !isPaused && len(up) >= int(status.GetRedundancy()) && !slices.ContainsFunc(status.GetNodes(), mayHoldUpRepairs)
+}
+
+// mayHoldUpRepairs reports whether a repair may need the node, as its source or its target, and cannot use it.
+func mayHoldUpRepairs(n *pb.BlockNode) bool {
+	cannotServe := !n.GetReachable() || n.GetBadDisks() > 0
+	switch n.GetState() {
+	case pb.NodeState_NODE_STATE_JOINING, pb.NodeState_NODE_STATE_DRAINED, pb.NodeState_NODE_STATE_REMOVED:
+		return false
+	case pb.NodeState_NODE_STATE_MAINTENANCE:
+		return true
+	case pb.NodeState_NODE_STATE_DRAINING:
+		return cannotServe
+	}
+	return cannotServe || n.GetFull()
 }
