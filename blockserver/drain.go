@@ -85,7 +85,7 @@ func (s *Server) removeDisk(ctx context.Context, id protocol.ID) error {
 		return eraseCertificate(path)
 	}
 	if s.joined && s.lacksCertificateCopy() {
-		return protocol.Errorf(protocol.Unavailable, "not every disk has the node's certificate yet; the log of the blockserver says why")
+		return protocol.Errorf(protocol.Unavailable, "not every disk has the node's certificate yet; try again in a minute, and then see the log of the blockserver")
 	}
 	if err := s.store.RemoveDisk(ctx, id); err != nil {
 		return err
