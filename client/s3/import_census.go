@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/internal/s3/remote"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -97,9 +98,11 @@ func (t *censusTaker) noteListed(ours []ownVersion) {
 	}
 }
 
-// note counts a version that this run has added (1) or removed (-1).
+// note counts a version that this run has added (1) or removed (-1). Like noteListed, it ignores the delete markers that hide
+// an object, which a source has if it is itself a copy.
 func (t *censusTaker) note(v remote.Version, n int64) {
-	if t != nil {
+	isHiding := v.Marker && carry.IsHidingID(v.ID)
+	if t != nil && !isHiding {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		t.next.add(v, n)

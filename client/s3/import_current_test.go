@@ -92,6 +92,21 @@ func testImportKilled(t *testing.T, w *importWorld) {
 	w.run(s3.Import{}, s3.ImportProgress{Present: 7})
 }
 
+// The source is itself the target of an unfinished import, so its newest version is a provisional delete marker.
+func testImportOfUnfinishedImport(t *testing.T, w *importWorld) {
+	w.enableVersioning()
+	date := time.Now().AddDate(0, 0, -30)
+	put := func(name string, m client.Import) {
+		w.from.check(w.from.c.Put(t.Context(), w.bucket, name, http.NoBody, client.Importing(m)))
+	}
+	put("a", client.Import{VersionID: "1", Modified: date, Noncurrent: true})
+	put("b", client.Import{VersionID: "1", Modified: date.Add(2 * time.Second)})
+	w.run(s3.Import{}, s3.ImportProgress{Copied: 2, Unchecked: 2, Present: 1})
+	put("a", client.Import{VersionID: "2", Modified: date.Add(time.Second)})
+	w.run(s3.Import{}, s3.ImportProgress{Copied: 1, Unchecked: 1, Present: 2})
+	w.wantSame()
+}
+
 // putDated gives the source an object with this date, whose ETag is no MD5.
 func (w *importWorld) putDated(t *testing.T, name string, date time.Time) {
 	w.from.check(w.from.c.Put(t.Context(), w.bucket, name, http.NoBody, client.Importing(client.Import{Modified: date})))

@@ -47,7 +47,7 @@ func TestImport(t *testing.T) {
 		"TwoSources": with(testImportTwoSources), "OddHeaders": with(testImportOddHeaders), "Refusals": with(testImportRefusals),
 		"BlindListing": with(testImportBlindListing), "Unlisted": with(testImportUnlisted), "WrongOrder": with(testImportWrongOrder), "Quota": with(testImportQuota),
 		"RefusedPrefix": with(testImportRefusedPrefix), "DryRun": with(testImportDryRun), "HeaderBytes": with(testImportHeaderBytes),
-		"Killed":   with(testImportKilled),
+		"Killed": with(testImportKilled), "Unfinished": with(testImportOfUnfinishedImport),
 		"Repeated": with(testImportRepeated), "Current": with(testImportCurrent), "CurrentMutant": with(testImportCurrentMutant),
 		"EventHolds": with(testImportEventHolds), "UnknownElements": with(testImportUnknownElements),
 	})
