@@ -240,6 +240,20 @@ func TestAWiderUndoReportsAMissingVersionThatTheFirstHasCopied(t *testing.T) {
 	u.undo(first, "a STAYS VERSION_GONE", "laptop")
 }
 
+func TestUndoReportsAMissingVersionThatARestoreHasCopied(t *testing.T) {
+	u := newUndoTest(t, withVersions)
+	old := u.put("desk", "a", "old")
+	at := u.now()
+	copied := u.put("laptop", "a", "bad")
+	snapshot := u.send("operator", createSnapshotCommand("docs", "before", nil)).GetSnapshot().Snapshot.At
+	marker := u.remove("desk", "a")
+	u.finish(u.send("operator", restoreCommand("docs", "", snapshot, &pb.Restore{})).Version, 9)
+	for _, id := range []string{old, copied, marker} {
+		u.send("desk", purgeCommand("docs", "a", id))
+	}
+	u.undo(at, "a STAYS VERSION_GONE", "laptop")
+}
+
 func TestUndoSparesTagsThatARestoreHasCopied(t *testing.T) {
 	forEachHistory(t, func(t *testing.T, u *undoTest) {
 		at := u.now()

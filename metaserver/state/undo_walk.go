@@ -130,13 +130,25 @@ func (w undoWalk) checkLink(p period) {
 	lacksObject := w.NeedsObject && (!isLinked || p.object.GetDeleteMarker())
 	isMissing := lacksObject || !isLinked && w.wouldGoPast(p)
 	switch {
-	case w.IsDone || !w.history.byVersions || !isMissing || w.isSkipped(ended) || !w.step.m.enforces(UndoNeedsLink):
+	case w.IsDone || !w.history.byVersions || !w.step.m.enforces(UndoNeedsLink):
+	case w.lacksRestored(p):
+		w.giveUp()
+	case !isMissing || w.isSkipped(ended):
 	case w.Obstacle == pb.RestoreStep_NONE:
 		w.giveUp()
 	default:
 		w.SkipTo = nil
 		w.meetOther()
 	}
+}
+
+// lacksRestored reports whether the object that a restore has copied is gone, so that nothing tells who had stored it.
+func (w undoWalk) lacksRestored(p period) bool {
+	seeksObject := w.SkipTo != nil && w.Source != nil && w.Obstacle == pb.RestoreStep_NONE
+	if !seeksObject || w.isSkipped(VersionFromPB(p.begun.GetVersion())) {
+		return false
+	}
+	return p.object == nil || p.object.DeleteMarker || !w.isSkipped(VersionFromPB(p.ended.Version))
 }
 
 // wouldGoPast reports whether the last delete that p knows of would not stop the walk. A missing version after p may be
