@@ -63,7 +63,8 @@ var notProperties = map[string]string{
 	"it says when something happened to a version in this cluster": "record.Object.version record.Object.attributes_changed record.Object.stored_elapsed_ms " +
 		"record.Object.first record.Object.replaced record.Object.born client.Object.Version client.Object.First client.Object.Origin client.Object.Imported",
 	"it says who has changed a version in this cluster, for an undo": "record.Object.by record.Object.ended_by record.Object.follows_object " +
-		"record.Object.as_of record.Object.ended_as_of record.Object.returned record.Object.retagged record.Imported.unix_ms client.Object.By client.Object.EndedBy",
+		"record.Object.as_of record.Object.ended_as_of record.Object.source_unix_ms record.Object.returned record.Object.retagged " +
+		"record.Imported.unix_ms client.Object.By client.Object.EndedBy",
 	// An imported or replicated version counts from its own date, and any other copy from when it is stored (state/version_gaps.go).
 	"each copy gets its own":                   "record.Object.dated_unix_ms record.Imported.age_ms client.Object.AgesFrom",
 	"it says where a bucket has its code from": "record.Bucket.code_by_default record.Bucket.redundancy_inherited",

@@ -46,8 +46,9 @@ type asked struct {
 	// isExpiry is set if lifecycle rules make the changes. sender is the sender's number, once it is known (sender_record.go).
 	isExpiry bool
 	sender   uint64
-	// asOf is what a restore or an undo records in its changes (record.Object).
-	asOf *pb.Version
+	// asOf and sourceUnixMs are what a restore or an undo records in its changes (record.Object).
+	asOf         *pb.Version
+	sourceUnixMs int64
 }
 
 // owner names the client, to compare it with others: by its key, else its certificate, else its address.

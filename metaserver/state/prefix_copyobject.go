@@ -119,7 +119,11 @@ func (s *copyStep) copyObject(p pendingCopy, source *record.Object) (finished bo
 		s.bytes += len(inline)
 	}
 	s.placePartTable(table)
+	if s.asked.asOf != nil {
+		s.asked.sourceUnixMs = dateOfLastPeriod(source)
+	}
 	s.placeObject(to.ToBucket, name, object, old, &eventDetails{copied: true})
+	s.asked.sourceUnixMs = 0
 	to.LeftOut = s.countLeftOut(to.LeftOut, ownAttributes(source), source.Lock, object)
 	if old != nil {
 		s.replaced = append(s.replaced, &pb.AuditObject{Name: name, Version: old.Version, Ended: object.Version})

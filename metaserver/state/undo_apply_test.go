@@ -254,6 +254,33 @@ func TestUndoReportsAMissingVersionThatARestoreHasCopied(t *testing.T) {
 	u.undo(at, "a STAYS VERSION_GONE", "laptop")
 }
 
+func TestUndoNeedsNoOlderVersionThatARestoreHasCopied(t *testing.T) {
+	u := newUndoTest(t, withVersions)
+	copied := u.put("laptop", "a", "old")
+	snapshot := u.send("operator", createSnapshotCommand("docs", "before", nil)).GetSnapshot().Snapshot.At
+	for _, id := range []string{copied, u.remove("desk", "a")} {
+		u.send("desk", purgeCommand("docs", "a", id))
+	}
+	at := u.now()
+	u.finish(u.send("operator", restoreCommand("docs", "", snapshot, &pb.Restore{})).Version, 9)
+	u.undo(at, "", "laptop")
+	u.put("laptop", "a", "bad")
+	u.undo(at, "a RESTORE", "laptop")
+	u.want("docs", "a=old")
+}
+
+func TestARepeatedUndoNeedsNoVersionThatTheFirstHasCopied(t *testing.T) {
+	u := newUndoTest(t, withVersions)
+	copied := u.put("desk", "a", "old")
+	at := u.now()
+	u.put("laptop", "a", "bad")
+	u.undo(at, "a RESTORE", "laptop")
+	u.send("desk", purgeCommand("docs", "a", copied))
+	u.put("laptop", "a", "worse")
+	u.undo(at, "a RESTORE", "laptop")
+	u.want("docs", "a=old")
+}
+
 func TestUndoSparesTagsThatARestoreHasCopied(t *testing.T) {
 	forEachHistory(t, func(t *testing.T, u *undoTest) {
 		at := u.now()

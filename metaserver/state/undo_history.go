@@ -156,3 +156,8 @@ func firstPeriodOf(o *record.Object, ended *record.Change) period {
 	begun := &record.Change{By: o.By, Version: cmp.Or(o.First, o.Version), UnixMs: cmp.Or(o.Imported.GetUnixMs(), dateOf(o))}
 	return period{object: o, begun: begun, ended: ended, asOf: o.AsOf, followsObject: o.FollowsObject}
 }
+
+// dateOfLastPeriod returns when o has last become the newest version of its name.
+func dateOfLastPeriod(o *record.Object) int64 {
+	return max(firstPeriodOf(o, nil).begun.UnixMs, o.Returned.GetChange().GetUnixMs())
+}

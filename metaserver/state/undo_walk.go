@@ -142,7 +142,8 @@ func (w undoWalk) checkLink(p period) {
 	}
 }
 
-// lacksRestored reports whether the object that a restore has copied is gone, so that nothing tells who had stored it.
+// lacksRestored reports whether the walk has passed the place of the object that a restore has copied, without finding
+// it. Nothing then tells whether the senders had stored it.
 func (w undoWalk) lacksRestored(p period) bool {
 	seeksObject := w.SkipTo != nil && w.Source != nil && w.Obstacle == pb.RestoreStep_NONE
 	if !seeksObject || w.isSkipped(VersionFromPB(p.begun.GetVersion())) {
@@ -196,10 +197,16 @@ func (w undoWalk) passOther(c nameChange) {
 		w.Obstacle = pb.RestoreStep_TAGGED_BY_OTHER
 	case c.isTag:
 	case c.asOf != nil && !w.isLater(c.Change) && w.step.m.enforces(UndoSkipsUndone):
-		w.SkipTo = c.asOf
+		w.SkipTo, w.IsDone = c.asOf, w.isCopyOfOld(c.left)
 	default:
 		w.meetOther()
 	}
+}
+
+// isCopyOfOld reports whether a restore or an undo has copied o from a version from before the restore point. The walk
+// would end at that version, so it does not matter if that has expired.
+func (w undoWalk) isCopyOfOld(o *record.Object) bool {
+	return w.history.byVersions && o.GetSourceUnixMs() != 0 && w.step.isOld(&record.Change{UnixMs: o.SourceUnixMs})
 }
 
 // meetOther ends the run of changes that can be taken back.

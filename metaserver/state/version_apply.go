@@ -96,7 +96,8 @@ func (a *applier) staysAsVersion(o *record.Object, versioning pb.Versioning) boo
 // beginVersion makes o a new object version or marker, at a new log version.
 func (a *applier) beginVersion(o *record.Object, versioning pb.Versioning) {
 	o.Version, o.First, o.Replaced = VersionToPB(a.takeVersion()), nil, nil
-	o.By, o.AsOf, o.Returned = a.sender(), a.asked.asOf, nil
+	o.By, o.Returned = a.sender(), nil
+	o.AsOf, o.SourceUnixMs = a.asked.asOf, a.asked.sourceUnixMs
 	o.EndedBy, o.EndedAsOf = 0, nil
 	o.Versioned = versioning == pb.Versioning_VERSIONING_ENABLED
 	if a.level() >= 3 {

@@ -235,6 +235,8 @@ type Object struct {
 	// If a restore or an undo has stored or ended it: the name was then as it had been at this version.
 	AsOf      *pb.Version `protobuf:"bytes,1400,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`
 	EndedAsOf *pb.Version `protobuf:"bytes,1401,opt,name=ended_as_of,json=endedAsOf,proto3" json:"ended_as_of,omitempty"`
+	// If a restore or an undo has stored it: when the object that it has copied had last become the newest version.
+	SourceUnixMs int64 `protobuf:"varint,1404,opt,name=source_unix_ms,json=sourceUnixMs,proto3" json:"source_unix_ms,omitempty"`
 	// Set if it has become the newest version of its name again.
 	Returned *Return `protobuf:"bytes,1402,opt,name=returned,proto3" json:"returned,omitempty"`
 	// Each sender's last change of its tags or its ACL, the oldest first.
@@ -474,6 +476,13 @@ func (x *Object) GetEndedAsOf() *pb.Version {
 		return x.EndedAsOf
 	}
 	return nil
+}
+
+func (x *Object) GetSourceUnixMs() int64 {
+	if x != nil {
+		return x.SourceUnixMs
+	}
+	return 0
 }
 
 func (x *Object) GetReturned() *Return {
@@ -1044,7 +1053,8 @@ const file_record_object_proto_rawDesc = "" +
 	"\x05count\x18\x03 \x01(\rR\x05count\"C\n" +
 	"\x11UnreferenceResult\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\rR\aapplied\x12\x14\n" +
-	"\x05stale\x18\x02 \x01(\rR\x05stale\"\xfd\t\n" +
+	"\x05stale\x18\x02 \x01(\rR\x05stale\"\xa4\n" +
+	"\n" +
 	"\x06Object\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12!\n" +
@@ -1083,7 +1093,9 @@ const file_record_object_proto_rawDesc = "" +
 	"\x05as_of\x18\xf8\n" +
 	" \x01(\v2\x12.ashlar.v1.VersionR\x04asOf\x123\n" +
 	"\vended_as_of\x18\xf9\n" +
-	" \x01(\v2\x12.ashlar.v1.VersionR\tendedAsOf\x125\n" +
+	" \x01(\v2\x12.ashlar.v1.VersionR\tendedAsOf\x12%\n" +
+	"\x0esource_unix_ms\x18\xfc\n" +
+	" \x01(\x03R\fsourceUnixMs\x125\n" +
 	"\breturned\x18\xfa\n" +
 	" \x01(\v2\x18.ashlar.record.v1.ReturnR\breturned\x125\n" +
 	"\bretagged\x18\xfb\n" +

@@ -203,6 +203,13 @@ func (m *Object) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.SourceUnixMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.SourceUnixMs))
+		i--
+		dAtA[i] = 0x57
+		i--
+		dAtA[i] = 0xe0
+	}
 	if len(m.Retagged) > 0 {
 		for iNdEx := len(m.Retagged) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.Retagged[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -1412,6 +1419,9 @@ func (m *Object) SizeVT() (n int) {
 			l = e.SizeVT()
 			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.SourceUnixMs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.SourceUnixMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3004,6 +3014,25 @@ func (m *Object) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 1404:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SourceUnixMs", wireType)
+			}
+			m.SourceUnixMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.SourceUnixMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
