@@ -328,6 +328,22 @@ func TestUndoAndTags(t *testing.T) {
 	})
 }
 
+func TestUndoAndACLs(t *testing.T) {
+	forEachHistory(t, func(t *testing.T, u *undoTest) {
+		publish := func(key, name string) {
+			acl := &pb.ACL{Entries: []*pb.ACLEntry{{Grantee: protocol.Everybody, Permission: "READ"}}}
+			u.send(key, setAttributesCommand("docs", name, &pb.AttributeChange{ReplaceAcl: true, Acl: acl}))
+		}
+		u.put("desk", "leaked", "old")
+		at := u.now()
+		publish("laptop", "leaked")
+		u.put("laptop", "shared", "new")
+		publish("desk", "shared")
+		u.undo(at, "leaked STAYS ATTRIBUTES, shared STAYS TAGGED_BY_OTHER", "laptop")
+		u.want("docs", "leaked=old shared=new")
+	})
+}
+
 func TestUndoUnderObjectLockOnlyAddsVersions(t *testing.T) {
 	u := newUndoTest(t, withVersions)
 	u.send("operator", updateBucketCommand("docs", &pb.BucketChange{

@@ -62,6 +62,7 @@ func TestReplicate(t *testing.T) {
 	s.with("purges count once", versioned, func(s *sites) { testDeletesCountOnce(s, true) })
 	s.with("killed comparison", versioned, testKilledComparison)
 	s.with("import at the source", versioned, testImportAtSource)
+	s.with("senders", versioned, testSendersStayAtTheSource)
 	s.with("undone uploads", versioned, testUndoneUploads)
 	s.with("undone without a trash", versioned, testUndoneWithoutTrash)
 	locked := client.BucketChange{Versioning: client.VersioningEnabled, ObjectLock: true}
@@ -103,6 +104,19 @@ func testKeepsEverything(s *sites) {
 	}
 	if got := s.status(s.target); got.Current.IsZero() || got.Complete.IsZero() || got.Phase != protocol.PhaseDone || s.findings() != nil {
 		s.Errorf("%+v, %q", got, s.findings())
+	}
+}
+
+// The target has no TLS, so the replicator is anonymous there.
+func testSendersStayAtTheSource(s *sites) {
+	s.put(s.withKey(&pb.KeyCreateRequest{Name: "laptop", Grants: grants(access.Write)}), "a", "1")
+	s.replicate(Config{})
+	for want, site := range map[string]*client.Client{"laptop": s.source, "anonymous": s.target} {
+		o, err := site.Stat(s.Context(), s.bucket, "a", client.WithSenders())
+		s.must(err)
+		if !strings.Contains(o.By.String(), want) {
+			s.Errorf("the sender is %q, not %s", o.By, want)
+		}
 	}
 }
 
