@@ -131,7 +131,7 @@ func (a *applier) guardConflict(bucket, name string, m *pb.Import, touched ...*S
 		if a.noteError(err); newest != nil {
 			present = FirstVersion(newest.Object)
 		}
-		if expected := VersionFromPB(m.After); present != expected {
+		if expected := VersionFromPB(m.After); present != expected && !a.isBehindProvisional(bucket, name, expected) {
 			return nil, protocol.Errorf(protocol.PreconditionFailed, "the newest version of %s was put at %s, not at %s",
 				protocol.Quote(name), present, expected)
 		}

@@ -49,26 +49,54 @@ func (a *applier) chooseProvisionalID(bucket, name string, o *record.Object) str
 	}
 }
 
-// dropProvisional removes a provisional delete marker that is the newest of its name. The command must go on to place next,
-// an object or a delete marker. It does nothing unless next is imported.
-func (a *applier) dropProvisional(bucket, name string, next *record.Object) {
-	if next.Imported == nil || a.level() < provisionalLevel || a.versioningOf(bucket) == pb.Versioning_VERSIONING_OFF {
-		return
+// findProvisional returns the provisional delete marker that is the newest version of a name, or nil. hidden is the version
+// that the marker has made noncurrent, or nil if that is gone.
+func (a *applier) findProvisional(bucket, name string) (marker, hidden *Stored) {
+	if a.level() < provisionalLevel || a.versioningOf(bucket) == pb.Versioning_VERSIONING_OFF {
+		return nil, nil
 	}
 	marker, err := FindNewest(a, bucket, name)
 	a.noteError(err)
 	if marker == nil || !marker.DeleteMarker || !protocol.IsProvisionalID(marker.Imported.GetId()) {
+		return nil, nil
+	}
+	hidden = a.findInHistory(bucket, name, marker.Object)
+	if hidden == nil || VersionFromPB(hidden.Replaced.GetVersion()) != FirstVersion(marker.Object) {
+		return marker, nil
+	}
+	return marker, hidden
+}
+
+// isBehindProvisional reports whether only a provisional delete marker has followed the version that was put at first. An
+// importer knows the log version of its commit, and not that of the marker.
+func (a *applier) isBehindProvisional(bucket, name string, first protocol.Version) bool {
+	_, hidden := a.findProvisional(bucket, name)
+	return hidden != nil && FirstVersion(hidden.Object) == first
+}
+
+// dropProvisional removes a provisional delete marker that is the newest of its name, if next is imported. next is an object
+// or a delete marker that has just got its log version, and takes the marker's place.
+func (a *applier) dropProvisional(bucket, name string, next *record.Object) {
+	if next.Imported == nil {
+		return
+	}
+	marker, hidden := a.findProvisional(bucket, name)
+	if marker == nil {
 		return
 	}
 	a.leave(marker)
-	a.keepMarker(marker, a.version().Next())
-	hidden := a.findInHistory(bucket, name, marker.Object)
-	if hidden == nil || VersionFromPB(hidden.Replaced.GetVersion()) != FirstVersion(marker.Object) {
+	a.keepMarker(marker, a.version())
+	next.FollowsObject = marker.FollowsObject
+	if hidden == nil {
 		return
 	}
 	// Lifecycle rules count from the real successor. Snapshots go by the log version, which must stay.
 	ended := hidden.Replaced.Version
 	hidden.Replaced = a.replacedBy(hidden, next)
 	hidden.Replaced.Version = ended
+	wasNeverCurrent := marker.Imported.UnixMs == hidden.Imported.GetUnixMs()
+	if wasNeverCurrent && marker.Returned == nil {
+		hidden.Replaced.Successor = next.Version
+	}
 	a.rewrite(hidden)
 }

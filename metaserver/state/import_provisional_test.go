@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -80,4 +81,49 @@ func TestProvisionalMarkerNeedsItsLevel(t *testing.T) {
 	if got := s.pagedIDs(); !slices.Equal(got, []string{"b", protocol.ProvisionalIDPrefix, "a"}) {
 		t.Errorf("the versions are %v", got)
 	}
+}
+
+func TestPreconditionAllowsForTheProvisionalMarker(t *testing.T) {
+	s := newProvisionalStore(t, 10)
+	importAfter := func(id string, after *pb.Version) *record.Command {
+		return importOf(id, &pb.Import{VersionId: id, ModifiedUnixMs: 10_000, Noncurrent: true, After: after})
+	}
+	first := s.mustApply(importAfter("a", &pb.Version{})).Version
+	second := s.mustApply(importAfter("b", first)).Version
+	s.refuses(protocol.PreconditionFailed, importAfter("c", first))
+	s.Delete("name", "")
+	s.refuses(protocol.PreconditionFailed, importAfter("c", second))
+}
+
+func (u *undoTest) importVersion(name, id string, isNoncurrent bool) *pb.Version {
+	imported := textCommit("docs", name, id)
+	imported.GetCommit().Import = &pb.Import{VersionId: id, ModifiedUnixMs: u.nowMs, Overwrite: true, Noncurrent: isNoncurrent}
+	return u.send("laptop", imported).Version
+}
+
+func TestUndoOfAnImportOfSeveralVersions(t *testing.T) {
+	u := newUndoTest(t, withVersions)
+	u.put("desk", "overwritten", "old")
+	u.importVersion("resumed", "1", true)
+	at := u.now()
+	for _, name := range []string{"created", "overwritten"} {
+		u.importVersion(name, "1", true)
+		u.importVersion(name, "2", true)
+		u.importVersion(name, "3", false)
+	}
+	u.importVersion("resumed", "2", false)
+	u.undo(at, "created DELETE, overwritten RESTORE, resumed DELETE", "laptop")
+	u.want("docs", "overwritten=old")
+}
+
+func TestUndoOfAnImportWhoseOlderVersionsHaveExpired(t *testing.T) {
+	u := newUndoTest(t, withVersions)
+	u.setRules(lifecycle.Rule{ID: "old", NoncurrentDays: 1})
+	old := u.send("desk", textCommit("docs", "a", "old")).Version
+	at := u.now()
+	hidden := u.importVersion("a", "1", true)
+	u.importVersion("a", "2", false)
+	u.nowMs += 3 * lifecycle.DayMs
+	u.send("", expireCommand(&record.Expire{Bucket: "docs", Items: []*record.ExpireItem{{Name: "a", First: old}, {Name: "a", First: hidden}}}))
+	u.undo(at, "a STAYS VERSION_GONE", "laptop")
 }

@@ -71,7 +71,6 @@ func (a *applier) importMarker(q *pb.ImportRequest) (overruled *Stored, err erro
 		return nil, err
 	}
 	current := a.findObject(keyObject(q.Bucket, q.Name))
-	a.dropProvisional(q.Bucket, q.Name, marker)
 	a.placeMarker(q.Bucket, q.Name, marker, current, a.versioningOf(q.Bucket), pb.TrashCause_TRASH_CAUSE_DELETED)
 	if current != nil {
 		a.auditImportedDelete(q.Bucket, &pb.AuditObject{Name: q.Name, Version: current.Version, Ended: marker.Version})

@@ -211,7 +211,6 @@ func (a *applier) commitObject(q *pb.CommitRequest) *record.Result {
 	}
 	a.placePartTable(table)
 	a.keepAdoption(q.Bucket, created)
-	a.dropProvisional(q.Bucket, q.Name, object)
 	isHidden := a.needsProvisional(q.Bucket, q.Import)
 	id := a.placeObject(q.Bucket, q.Name, object, old, &eventDetails{copied: q.Copied, isHidden: isHidden})
 	a.finishImport(q.Bucket, q.Import, overruled)

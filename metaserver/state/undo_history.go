@@ -28,6 +28,16 @@ type period struct {
 	// asOf, endedAsOf and followsObject are as in record.Object.
 	asOf, endedAsOf *pb.Version
 	followsObject   bool
+	// isHidden means that a provisional delete marker hid the object all the time, so that the name had none.
+	isHidden bool
+}
+
+// visibleObject returns the object that clients could read in p, or nil.
+func (p period) visibleObject() *record.Object {
+	if p.isHidden {
+		return nil
+	}
+	return p.object
 }
 
 // tablesOfSpans has the shadows first, because they have the tags that an object had when its span ended.
@@ -137,6 +147,9 @@ func (h *nameHistory) periodsOf(s *record.Span) []period {
 	last := firstPeriodOf(o, &record.Change{By: o.EndedBy, Version: s.Ended, UnixMs: s.EndedUnixMs})
 	last.endedAsOf = o.EndedAsOf
 	if returned == nil {
+		if successor := o.Replaced.GetSuccessor(); successor != nil && h.byVersions {
+			last.ended.Version, last.isHidden = successor, true
+		}
 		return []period{last}
 	}
 	last.begun, last.asOf, last.followsObject = returned.Change, nil, returned.FollowsObject

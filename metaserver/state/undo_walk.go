@@ -116,11 +116,11 @@ func (w undoWalk) visitObject(p period) {
 		isAfterEnd := !ended.IsZero() && ended.Less(at)
 		isObstacle := !w.step.isTheirs(c.By) || w.isLater(c)
 		if VersionFromPB(p.begun.Version).Less(at) && !isAfterEnd && isObstacle && w.step.m.enforces(UndoSparesTags) {
-			w.judge(nameChange{Change: c, left: p.object, isTag: true})
+			w.judge(nameChange{Change: c, left: p.visibleObject(), isTag: true})
 			break
 		}
 	}
-	w.judge(nameChange{Change: p.begun, left: p.object, asOf: p.asOf})
+	w.judge(nameChange{Change: p.begun, left: p.visibleObject(), asOf: p.asOf})
 }
 
 // checkLink notices if versions that matter are missing between the last change and p. p is zero after the oldest row.

@@ -117,6 +117,7 @@ func answeredID(o *record.Object, versioning pb.Versioning) string {
 // versioning is enabled, next is the null version, so the old null version is removed.
 func (a *applier) makeWay(bucket, name string, next, current *record.Object, versioning pb.Versioning, cause pb.TrashCause) {
 	next.FollowsObject = current != nil && versioning != pb.Versioning_VERSIONING_OFF && a.level() >= senderLevel
+	a.dropProvisional(bucket, name, next)
 	if versioning == pb.Versioning_VERSIONING_SUSPENDED {
 		if null := a.findVersion(bucket, name, protocol.NullVersionID); null != nil && null.Area == AreaHistory {
 			a.noteError(a.releaseVersion(null, a.version(), release{cause: cause}))

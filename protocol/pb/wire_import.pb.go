@@ -86,7 +86,8 @@ type Import struct {
 	// version with another date for a missing one.
 	ModifiedUnixMs int64 `protobuf:"varint,2,opt,name=modified_unix_ms,json=modifiedUnixMs,proto3" json:"modified_unix_ms,omitempty"`
 	// If set, the newest version or delete marker of the name must have been put at this log
-	// version; zero: the name has none. Then there is no conflict.
+	// version; zero: the name has none. Then there is no conflict. From feature level 10 on, the version that a
+	// provisional delete marker hides satisfies it too.
 	After *Version `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
 	// Go on although this replaces, hides or changes an object that was written in this cluster.
 	Overwrite bool `protobuf:"varint,4,opt,name=overwrite,proto3" json:"overwrite,omitempty"`

@@ -230,7 +230,7 @@ type Object struct {
 	// it, and who have ended its last time as the newest version of its name.
 	By      uint64 `protobuf:"varint,17,opt,name=by,proto3" json:"by,omitempty"`
 	EndedBy uint64 `protobuf:"varint,18,opt,name=ended_by,json=endedBy,proto3" json:"ended_by,omitempty"`
-	// In a bucket with versioning: the name had a current object just before.
+	// In a bucket with versioning: the name had a current object just before, or one that a provisional delete marker hid.
 	FollowsObject bool `protobuf:"varint,19,opt,name=follows_object,json=followsObject,proto3" json:"follows_object,omitempty"`
 	// If a restore or an undo has stored or ended it: the name was then as it had been at this version.
 	AsOf      *pb.Version `protobuf:"bytes,1400,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`
@@ -704,8 +704,11 @@ type Replacement struct {
 	UnixMs    int64  `protobuf:"varint,2,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
 	ElapsedMs uint64 `protobuf:"varint,3,opt,name=elapsed_ms,json=elapsedMs,proto3" json:"elapsed_ms,omitempty"`
 	// From feature level 9 on: the date and Imported.age_ms of the imported version that replaced it, if that has an age.
-	SourceUnixMs  int64  `protobuf:"varint,1190,opt,name=source_unix_ms,json=sourceUnixMs,proto3" json:"source_unix_ms,omitempty"`
-	AgeMs         uint64 `protobuf:"varint,1191,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	SourceUnixMs int64  `protobuf:"varint,1190,opt,name=source_unix_ms,json=sourceUnixMs,proto3" json:"source_unix_ms,omitempty"`
+	AgeMs        uint64 `protobuf:"varint,1191,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	// From feature level 10 on, if an import has stored it behind a provisional delete marker, and that marker is gone:
+	// the log version of the import that has replaced the marker. The field version is the marker's.
+	Successor     *pb.Version `protobuf:"bytes,1400,opt,name=successor,proto3" json:"successor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -773,6 +776,13 @@ func (x *Replacement) GetAgeMs() uint64 {
 		return x.AgeMs
 	}
 	return 0
+}
+
+func (x *Replacement) GetSuccessor() *pb.Version {
+	if x != nil {
+		return x.Successor
+	}
+	return nil
 }
 
 // Job takes back the references of a deleted or replaced object: its blocks, or the pages of
@@ -1113,14 +1123,16 @@ const file_record_object_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06age_ms\x18\xa6\t \x01(\x04R\x05ageMs\x12\x18\n" +
 	"\aunix_ms\x18\xf8\n" +
-	" \x01(\x03R\x06unixMs\"\xb2\x01\n" +
+	" \x01(\x03R\x06unixMs\"\xe5\x01\n" +
 	"\vReplacement\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x17\n" +
 	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\x12\x1d\n" +
 	"\n" +
 	"elapsed_ms\x18\x03 \x01(\x04R\telapsedMs\x12%\n" +
 	"\x0esource_unix_ms\x18\xa6\t \x01(\x03R\fsourceUnixMs\x12\x16\n" +
-	"\x06age_ms\x18\xa7\t \x01(\x04R\x05ageMs\"\xbe\x01\n" +
+	"\x06age_ms\x18\xa7\t \x01(\x04R\x05ageMs\x121\n" +
+	"\tsuccessor\x18\xf8\n" +
+	" \x01(\v2\x12.ashlar.v1.VersionR\tsuccessor\"\xbe\x01\n" +
 	"\x03Job\x12)\n" +
 	"\x06blocks\x18\x01 \x01(\v2\x11.ashlar.v1.BlocksR\x06blocks\x12\x16\n" +
 	"\x06upload\x18\x02 \x01(\fR\x06upload\x12\x1f\n" +
@@ -1203,15 +1215,16 @@ var file_record_object_proto_depIdxs = []int32{
 	3,  // 20: ashlar.record.v1.Return.marker:type_name -> ashlar.record.v1.Object
 	4,  // 21: ashlar.record.v1.Return.first_end:type_name -> ashlar.record.v1.Change
 	11, // 22: ashlar.record.v1.Replacement.version:type_name -> ashlar.v1.Version
-	13, // 23: ashlar.record.v1.Job.blocks:type_name -> ashlar.v1.Blocks
-	11, // 24: ashlar.record.v1.Hold.version:type_name -> ashlar.v1.Version
-	8,  // 25: ashlar.record.v1.Hold.content:type_name -> ashlar.record.v1.Job
-	11, // 26: ashlar.record.v1.Hold.ended:type_name -> ashlar.v1.Version
-	27, // [27:27] is the sub-list for method output_type
-	27, // [27:27] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	11, // 23: ashlar.record.v1.Replacement.successor:type_name -> ashlar.v1.Version
+	13, // 24: ashlar.record.v1.Job.blocks:type_name -> ashlar.v1.Blocks
+	11, // 25: ashlar.record.v1.Hold.version:type_name -> ashlar.v1.Version
+	8,  // 26: ashlar.record.v1.Hold.content:type_name -> ashlar.record.v1.Job
+	11, // 27: ashlar.record.v1.Hold.ended:type_name -> ashlar.v1.Version
+	28, // [28:28] is the sub-list for method output_type
+	28, // [28:28] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_record_object_proto_init() }
