@@ -21,12 +21,16 @@ type history struct {
 	queue  <-chan *export.Entry
 	// newest is the version that was the newest in the cluster at the start, or nil.
 	newest *client.VersionEntry
+	// hidden is the version below newest, if newest is a provisional delete marker.
+	hidden *client.VersionEntry
 	// after is the log version of the newest one now, and the precondition of the next commit.
 	after client.Version
 	// continues means that the cluster has no version, or that its newest one precedes the remaining ones in the export.
 	continues bool
 	// isOutdated means that the current object in the cluster is a noncurrent version of the export.
-	isOutdated            bool
+	isOutdated bool
+	// isHidden means that the newest version now is a provisional delete marker, which the next commit replaces.
+	isHidden              bool
 	hasWritten, isStopped bool
 }
 
@@ -35,7 +39,7 @@ func (h *history) restore(ctx context.Context) error {
 		return err
 	}
 	for e := range h.queue {
-		if h.isStopped {
+		if h.isStopped || h.isRedundant(*e) {
 			continue
 		}
 		if err := h.noteOutcome(*e, h.restoreVersion(ctx, *e)); err != nil {
@@ -54,22 +58,41 @@ func (h *history) findNewest(ctx context.Context) error {
 	if h.continues = true; h.wasEmpty {
 		return nil
 	}
-	v, err := h.readNewest(ctx)
+	v, hidden, err := h.readNewest(ctx)
 	if v != nil {
-		h.newest, h.after, h.continues = v, cmp.Or(v.First, v.Version), false
+		h.newest, h.hidden, h.after = v, hidden, cmp.Or(v.First, v.Version)
+		h.isHidden = isProvisional(v.DeleteMarker, v.VersionID)
+		h.continues = h.isHidden && hidden == nil
 	}
 	return err
 }
 
-// readNewest returns the newest version in the cluster, or nil.
-func (h *history) readNewest(ctx context.Context) (*client.VersionEntry, error) {
-	for v, err := range h.Client.ListVersions(ctx, h.name, client.WithPrefix(h.object), client.WithPageSize(1), client.AcceptIncomplete()) {
-		if err != nil || v.Name != h.object {
-			return nil, err
+// readNewest returns the newest version in the cluster, or nil. If that is a provisional delete marker, hidden is the version
+// below it, or nil.
+func (h *history) readNewest(ctx context.Context) (newest, hidden *client.VersionEntry, err error) {
+	for v, err := range h.Client.ListVersions(ctx, h.name, client.WithPrefix(h.object), client.WithPageSize(2), client.AcceptIncomplete()) {
+		switch {
+		case err != nil:
+			return nil, nil, err
+		case v.Name != h.object:
+			return newest, nil, nil
+		case newest != nil:
+			return newest, &v, nil
+		case !isProvisional(v.DeleteMarker, v.VersionID):
+			return &v, nil, nil
 		}
-		return &v, nil
+		newest = &v
 	}
-	return nil, nil
+	return newest, nil, nil
+}
+
+func isProvisional(isMarker bool, id string) bool { return isMarker && protocol.IsProvisionalID(id) }
+
+// isRedundant reports whether e is a provisional delete marker of the exported cluster that needs no commit: the next
+// version would replace it, or the cluster has placed its own.
+func (h *history) isRedundant(e export.Entry) bool {
+	hasOwn := h.isHidden && (h.continues || h.hasWritten)
+	return isProvisional(e.DeleteMarker, e.VersionID) && (!e.Latest || hasOwn)
 }
 
 // noteOutcome reports the failure of a version. It returns the errors that end the import of the bucket.
@@ -103,7 +126,7 @@ func (h *history) restoreVersion(ctx context.Context, e export.Entry) error {
 		h.fail(e, "restoring it would replace or hide another version in this cluster; import with --overwrite, or --into a new bucket")
 		h.isStopped = h.continues
 		return nil
-	case !e.Latest && !h.isClosed && !h.AcceptWiderAccess:
+	case !e.Latest && !h.isClosed && !h.hidesNoncurrent && !h.AcceptWiderAccess:
 		h.withheld.Add(1)
 		h.isStopped = true
 		return nil
@@ -134,6 +157,9 @@ func (h *history) completeVersion(ctx context.Context, e export.Entry, here clie
 	h.count(func(p *s3.ImportProgress) { p.Present++ })
 	if !h.hasWritten && isSameVersion(h.newest, e) {
 		h.continues, h.isOutdated = true, !e.Latest && !e.DeleteMarker
+	}
+	if !h.hasWritten && isSameVersion(h.hidden, e) {
+		h.continues = true
 	}
 	if !e.DeleteMarker {
 		if err := cmp.Or(h.storePartTable(ctx, e), h.restoreAttributes(ctx, e, here)); err != nil {

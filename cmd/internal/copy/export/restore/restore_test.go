@@ -53,6 +53,10 @@ func TestImport(t *testing.T) {
 	run("prefixes", testRecordOfSeveralPrefixes)
 	run("ambiguous", testAmbiguousName)
 	run("locks", testWeakerLockMode)
+	run("covered", testCoveredProvisionalMarker)
+	run("unfinished", testExportOfUnfinishedImport)
+	run("open", testOpenBucketHidesOlderVersions)
+	run("unhidden", testOpenBucketWithoutHiding)
 }
 
 // testClosedUntilComplete stops the import after every version.
@@ -186,8 +190,7 @@ func testHistoryInUse(b *bed) {
 	b.put(b.from, "b", "2")
 	b.export()
 	b.expectImport(Config{Places: []s3.ImportPlace{{Bucket: b.bucket, Prefix: "a"}}}, 1)
-	b.expectImport(Config{}, 0, "skipped 1 object with noncurrent versions")
-	b.expectImport(Config{AcceptWiderAccess: true}, 2)
+	b.expectImport(Config{}, 2)
 	twins.RequireEqual(b, b.from, b.to, b.bucket)
 
 	b.must(nil, b.to.SetAttributes(b.Context(), b.bucket, "a", client.AttributeChange{ReplaceTags: true}))

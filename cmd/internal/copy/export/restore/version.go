@@ -20,8 +20,10 @@ import (
 // write stores e as the newest version of its name.
 func (h *history) write(ctx context.Context, e export.Entry) error {
 	var stored client.Version
+	isNoncurrent := !e.Latest && !e.DeleteMarker
+	m := client.Import{VersionID: e.VersionID, Modified: e.Modified, After: &h.after, Noncurrent: isNoncurrent && h.hidesNoncurrent}
 	err := outage.ForCluster(h.Client).DoWrite(ctx, func() (err error) {
-		switch m := (client.Import{VersionID: e.VersionID, Modified: e.Modified, After: &h.after}); {
+		switch {
 		case h.DryRun && (e.DeleteMarker || e.Unreadable == ""):
 		case e.DeleteMarker:
 			stored, err = h.Client.ImportMarker(ctx, h.name, e.Name, m)
@@ -30,8 +32,8 @@ func (h *history) write(ctx context.Context, e export.Entry) error {
 		}
 		return err
 	}, func() (bool, error) {
-		newest, err := h.readNewest(ctx)
-		if !isSameVersion(newest, e) {
+		newest, hidden, err := h.readNewest(ctx)
+		if !isSameVersion(newest, e) && !isSameVersion(hidden, e) {
 			return false, err
 		}
 		stored = cmp.Or(newest.First, newest.Version)
@@ -42,7 +44,8 @@ func (h *history) write(ctx context.Context, e export.Entry) error {
 		return err
 	}
 	h.previewReplacement(e)
-	h.after, h.hasWritten, h.isOutdated = stored, true, !e.Latest && !e.DeleteMarker
+	h.after, h.hasWritten = stored, true
+	h.isHidden, h.isOutdated = m.Noncurrent, isNoncurrent && !m.Noncurrent
 	h.count(func(p *s3.ImportProgress) { p.Copied++ })
 	if h.DryRun {
 		h.count(func(p *s3.ImportProgress) { p.Bytes += e.Size })
