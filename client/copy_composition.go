@@ -170,7 +170,7 @@ func (m *composition) takeAll(ctx context.Context, sources []Source) error {
 			})
 		}
 	})
-	for i := 0; i < len(sources); i++ {
+	for i := range sources {
 		one, open := <-responses
 		if !open {
 			return withCanceledKind(context.Cause(ctx))

@@ -59,7 +59,7 @@ func TestRebuildReport(t *testing.T) {
 	seed := chance.Seed(t)
 	r := &report{title: fmt.Sprintf("%d objects of 1 MiB, 3 copies, 5 blockservers, %d CPUs, %d puts and %d gets a second, seed %d",
 		*rebuildMiB, runtime.NumCPU(), *rebuildRate, *rebuildRate, seed)}
-	for _, pace := range strings.Split(*rebuildPaces, ",") {
+	for pace := range strings.SplitSeq(*rebuildPaces, ",") {
 		t.Run("rebuild-"+pace, func(t *testing.T) { newBed(t, seed).reportRebuild(r.logTo(t), pace) })
 	}
 	t.Run("drain", func(t *testing.T) { newBed(t, seed).reportDrain(r.logTo(t)) })

@@ -15,7 +15,7 @@ import (
 // and stored. Lines may be added but never changed or removed.
 func TestKindsGolden(t *testing.T) {
 	var b strings.Builder
-	for k := Kind(0); k < kindEnd; k++ {
+	for k := range kindEnd {
 		fmt.Fprintf(&b, "%d %s %d\n", uint16(k), k, k.HTTPStatus())
 	}
 	want, err := os.ReadFile("testdata/kinds.golden")

@@ -6,6 +6,7 @@ import (
 	"crypto/sha1"
 	"encoding/base64"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,10 +18,8 @@ import (
 type owners []string
 
 func (o owners) FindKey(_ context.Context, id string, _ s3.SigningPlace) (s3.Key, error) {
-	for _, one := range o {
-		if one == id {
-			return s3.Key{Secret: id + "secret", Owner: id}, nil
-		}
+	if slices.Contains(o, id) {
+		return s3.Key{Secret: id + "secret", Owner: id}, nil
 	}
 	return s3.Key{}, client.ErrNotFound
 }

@@ -142,8 +142,7 @@ var codes = map[protocol.Kind]string{
 
 // asS3 turns any error into one with a code of S3.
 func asS3(err error) *sigv4.Error {
-	var known *sigv4.Error
-	if errors.As(err, &known) {
+	if known, ok := errors.AsType[*sigv4.Error](err); ok {
 		return known
 	}
 	if movemark.IsRefusal(err) || errors.Is(err, client.ErrIncomplete) {

@@ -164,8 +164,7 @@ func readFields(form *multipart.Reader) (map[string]string, *multipart.Part, err
 
 // explainForm returns the S3 error wrapped in err if there is one, and otherwise the fallback error, other.
 func explainForm(err error, other *sigv4.Error) error {
-	var own *sigv4.Error
-	if errors.As(err, &own) {
+	if own, ok := errors.AsType[*sigv4.Error](err); ok {
 		return own
 	}
 	return other

@@ -4,6 +4,7 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -38,9 +39,7 @@ func (g *granted) serveWithoutRecords() *httptest.Server {
 		forget()
 		gateway.ServeHTTP(response, r)
 		forget()
-		for name, values := range response.Result().Header {
-			w.Header()[name] = values
-		}
+		maps.Copy(w.Header(), response.Result().Header)
 		w.WriteHeader(response.Code)
 		_, _ = response.Body.WriteTo(w)
 	}))

@@ -49,9 +49,8 @@ func expectExit(ts *testscript.TestScript, neg bool, args []string) {
 		args = args[1:]
 	}
 	err := ts.Exec(args[1], args[2:]...)
-	var failed *exec.ExitError
 	got := 0
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
 		got = failed.ExitCode()
 	} else {
 		ts.Check(err)

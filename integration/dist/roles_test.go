@@ -4,6 +4,7 @@ package dist_test
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -45,9 +46,7 @@ func TestSeparateRoles(t *testing.T) {
 		m.mountDisks(roles[i])
 	}
 
-	for word, token := range findTokens(r.follow(readBlocks(t, deployPage, "Start the first metaserver")...)) {
-		r.words[word] = token
-	}
+	maps.Copy(r.words, findTokens(r.follow(readBlocks(t, deployPage, "Start the first metaserver")...)))
 	servers[0].expect("ashlar service metaserver --log-level debug 2>&1", "warning: .* waiting cannot help: .* no quorum")
 	for _, heading := range []string{"Start the other metaservers", "Start the blockservers", "Start the gateway", "Log in"} {
 		r.follow(readBlocks(t, deployPage, heading)...)

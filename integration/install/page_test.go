@@ -56,7 +56,7 @@ func pageSteps(t *testing.T, page, heading string) []step {
 	t.Helper()
 	var out []step
 	for _, block := range codeBlocks(section(t, page, heading), "") {
-		for _, line := range strings.Split(block, "\n") {
+		for line := range strings.SplitSeq(block, "\n") {
 			if command, ok := strings.CutPrefix(line, "$ "); ok {
 				out = append(out, step{command: command})
 			} else if len(out) > 0 {

@@ -24,7 +24,7 @@ func (f kept) Open() (io.ReadCloser, error) { return os.Open(f.localPath()) }
 // TestZip packages the module in the same way as Go does when somebody installs it.
 func TestZip(t *testing.T) {
 	var files []zip.File
-	for _, name := range strings.Split(runCommand(t, "../..", "git", "-c", "core.quotePath=off", "ls-files"), "\n") {
+	for name := range strings.SplitSeq(runCommand(t, "../..", "git", "-c", "core.quotePath=off", "ls-files"), "\n") {
 		if _, err := kept(name).Lstat(); !os.IsNotExist(err) {
 			files = append(files, kept(name))
 		}

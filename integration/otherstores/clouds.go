@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -139,9 +140,7 @@ func (g *gcs) serve(w http.ResponseWriter, r *http.Request, store http.Handler) 
 			query.Del("generation")
 		}
 		got := read(store, r, strings.ReplaceAll(query.Encode(), "+", "%20"))
-		for name, values := range got.Header() {
-			w.Header()[name] = values
-		}
+		maps.Copy(w.Header(), got.Header())
 		if id := w.Header().Get("X-Amz-Version-Id"); id != "" && r.Method == http.MethodHead {
 			w.Header().Set("X-Goog-Generation", g.generationOf(id))
 		}

@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -58,10 +59,8 @@ func (p *planner) orderDelete(w state.DueWork) (verdict, error) {
 // metadata version t. The delete comes from garbage collecting the block, or from dropping just this node's copy.
 func owedDelete(b *record.Block, node uint32) (t protocol.Version, due bool) {
 	if b.GetPhase() == record.Block_CONDEMNED {
-		for _, n := range b.Pending {
-			if n == node {
-				return state.VersionFromPB(b.Floor), true
-			}
+		if slices.Contains(b.Pending, node) {
+			return state.VersionFromPB(b.Floor), true
 		}
 		return t, false
 	}

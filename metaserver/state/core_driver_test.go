@@ -110,7 +110,7 @@ type arguments struct {
 
 func parseLine(tb testing.TB, line string) (verb string, a *arguments) {
 	a = &arguments{tb: tb}
-	for _, word := range strings.Fields(line) {
+	for word := range strings.FieldsSeq(line) {
 		if key, value, isPair := strings.Cut(word, "="); isPair {
 			a.pairs = append(a.pairs, [2]string{key, value})
 		} else {

@@ -410,9 +410,7 @@ func (w *twin) referenceBlocks(b *pb.Blocks, claims []*pb.Claim, asked int) (ref
 	if refused != "" {
 		return " refused" + refused
 	}
-	for hash, block := range after {
-		w.blocks[hash] = block
-	}
+	maps.Copy(w.blocks, after)
 	w.raiseAckCounts(claims)
 	return ""
 }
@@ -444,9 +442,7 @@ func (w *twin) referenceBlock(hash string, b *pb.Blocks, claims []*pb.Claim, ask
 	for node, u := range old.copies {
 		block.copies[node] = max(block.copies[node], u)
 	}
-	for node, t := range old.drops {
-		block.drops[node] = t
-	}
+	maps.Copy(block.drops, old.drops)
 	var trusted []uint32
 	for node, u := range block.copies {
 		if w.isTrusted(node, u) {

@@ -239,7 +239,7 @@ func TestIdentityExpiredKeysMakeWay(t *testing.T) {
 		}
 	}
 	m.mustApply(put("given", false, 1000, 0, 1))
-	for _, name := range strings.Fields("a b c d e f g h i") {
+	for name := range strings.FieldsSeq("a b c d e f g h i") {
 		m.mustApply(put(name, true, 1000, 0, 1))
 	}
 	m.mustApply(put("by the date", true, 0, 5000, 1))

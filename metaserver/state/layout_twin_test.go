@@ -416,8 +416,8 @@ func (w *twin) printPlacement(out *strings.Builder) {
 		}
 		fmt.Fprintf(out, "sweep %d %s cause %d node %d layout %d at %x walked %v seen %d marked %d\n", i+1, s.state, s.cause, s.node, s.layout, s.cursor, s.walked, s.seen, s.marked)
 	}
-	for i := len(w.layouts) - 1; i >= 0; i-- {
-		fmt.Fprintf(out, "layout %d %s\n", w.layouts[i].version, w.layouts[i].state)
+	for _, v := range slices.Backward(w.layouts) {
+		fmt.Fprintf(out, "layout %d %s\n", v.version, v.state)
 	}
 	for node := range uint32(someNodes + 1) {
 		fmt.Fprintf(out, "node %d may go: %v, while it responds %v\n", node, w.checkRemoval(node, false), w.checkRemoval(node, true))

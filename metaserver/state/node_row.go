@@ -1,6 +1,8 @@
 package state
 
 import (
+	"slices"
+
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -22,10 +24,8 @@ func (a *applier) node(id uint32) *record.Node {
 
 // markNodeDirty schedules the node's row to be written at the end of the current log entry.
 func (a *applier) markNodeDirty(id uint32) {
-	for _, i := range a.dirty {
-		if i == int(id-1) {
-			return
-		}
+	if slices.Contains(a.dirty, int(id-1)) {
+		return
 	}
 	a.dirty = append(a.dirty, int(id-1))
 }

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"slices"
+
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -12,10 +14,8 @@ func (a *applier) guardNames(k command, c *record.Command) error {
 	if a.level() >= 3 {
 		return nil
 	}
-	for _, name := range k.objectNames(c) {
-		if protocol.HasControl(name) {
-			return protocol.Errorf(protocol.Unsupported, "a name has a control character; %s", protocol.AsError(a.guardLevel(3)).Detail)
-		}
+	if slices.ContainsFunc(k.objectNames(c), protocol.HasControl) {
+		return protocol.Errorf(protocol.Unsupported, "a name has a control character; %s", protocol.AsError(a.guardLevel(3)).Detail)
 	}
 	return nil
 }

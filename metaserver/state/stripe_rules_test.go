@@ -386,7 +386,7 @@ func TestOnlyOneOfTwoStripesDissolves(t *testing.T) {
 func TestSpentBlocksDecideWhenAStripeIsReplaced(t *testing.T) {
 	b := newStripeBed(t, 10)
 	var data []byte
-	for _, name := range strings.Split("abcdef", "") {
+	for name := range strings.SplitSeq("abcdef", "") {
 		b.put(name, madeUpBlocks(name, 1))
 		data = append(data, madeUpBlocks(name, 1).Hashes...)
 	}

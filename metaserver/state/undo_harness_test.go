@@ -143,7 +143,7 @@ func (u *undoTest) now() *pb.Version {
 // finish runs a job in steps of count, and returns its row and the number of steps.
 func (u *undoTest) finish(job *pb.Version, count uint32) (*pb.PrefixJobInfo, int) {
 	u.tb.Helper()
-	for steps := 0; steps < 100_000; steps++ {
+	for steps := range 100_000 {
 		jobs, err := state.ListPrefixJobs(u.table, &pb.PrefixListRequest{Job: job})
 		if err != nil {
 			u.tb.Fatal(err)

@@ -166,7 +166,7 @@ func TestAllow(t *testing.T) {
 		{"", access.Need{Verb: access.Read, Bucket: "docs", Name: "a"}, false},
 	} {
 		var grants access.Grants
-		for _, text := range strings.Fields(c.grants) {
+		for text := range strings.FieldsSeq(c.grants) {
 			g, err := access.ParseGrant(text)
 			if err != nil {
 				t.Fatal(err)

@@ -214,10 +214,7 @@ func splitTarget(target []byte) (path, query []byte, err error) {
 	if len(target) > MaxPath {
 		return nil, nil, protocol.Errorf(protocol.TooLarge, "a path must be at most %d bytes long, not %d", MaxPath, len(target))
 	}
-	path = target
-	if i := bytes.IndexByte(target, '?'); i >= 0 {
-		path, query = target[:i], target[i+1:]
-	}
+	path, query, _ = bytes.Cut(target, []byte{'?'})
 	for i, c := range path {
 		switch {
 		case !isPlainPathByte(c):

@@ -3,6 +3,7 @@ package trust_test
 import (
 	"errors"
 	"io"
+	"maps"
 	"testing"
 
 	"github.com/ashlar/ashlar/protocol"
@@ -20,10 +21,7 @@ func TestRefusals(t *testing.T) {
 		}
 	}
 	c.Count(protocol.Errorf(protocol.Unauthorized, "without a reason"))
-	seen := map[string]uint64{}
-	for name, n := range c.All() {
-		seen[name] = n
-	}
+	seen := maps.Collect(c.All())
 	if len(seen) != protocol.RefusalCount || seen[""] != 0 || seen["other"] != 2 || seen["web-page"] != uint64(protocol.RefusedPage)+1 {
 		t.Errorf("the counts are %v", seen)
 	}

@@ -3,6 +3,7 @@ package blocks
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -264,8 +265,6 @@ func (w *world) copyReports() map[string]int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	out := map[string]int{}
-	for k, v := range w.reports {
-		out[k] = v
-	}
+	maps.Copy(out, w.reports)
 	return out
 }

@@ -129,7 +129,7 @@ func fillBuckets(t *testing.T, endpoint string) (calls []s3Call) {
 	add("PUT /team-new{n} x-amz-bucket-object-lock-enabled=true")
 	for _, bucket := range []string{"finance", "people", "team-red", "app-logs"} {
 		do("PUT /%s x-amz-bucket-object-lock-enabled=true", bucket)
-		for _, query := range strings.Fields("list-type=2&prefix= prefix=alice/ prefix=bob/&delimiter=/ prefix=source/ versions&prefix= uploads location versioning tagging acl policy policyStatus lifecycle object-lock notification encryption cors") {
+		for query := range strings.FieldsSeq("list-type=2&prefix= prefix=alice/ prefix=bob/&delimiter=/ prefix=source/ versions&prefix= uploads location versioning tagging acl policy policyStatus lifecycle object-lock notification encryption cors") {
 			add("GET /%s?%s", bucket, query)
 		}
 		for _, query := range []string{"", "tagging", "policy", "lifecycle"} {
@@ -141,7 +141,7 @@ func fillBuckets(t *testing.T, endpoint string) (calls []s3Call) {
 		add("PUT /%s?acl x-amz-acl=private", bucket)
 		add("PUT /%s?versioning <VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>", bucket)
 	}
-	for _, query := range strings.Fields("list-type=2 delimiter=/ prefix=&delimiter=/ prefix=alice/&max-keys=5 prefix=alice/&max-keys=500 versions&prefix=alice/ uploads&prefix=alice/ replication website accelerate logging requestPayment") {
+	for query := range strings.FieldsSeq("list-type=2 delimiter=/ prefix=&delimiter=/ prefix=alice/&max-keys=5 prefix=alice/&max-keys=500 versions&prefix=alice/ uploads&prefix=alice/ replication website accelerate logging requestPayment") {
 		add("GET /people?%s", query)
 	}
 	add("DELETE /people?encryption")

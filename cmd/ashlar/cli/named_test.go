@@ -37,7 +37,7 @@ func TestNamedCommandsExist(t *testing.T) {
 		for _, match := range named.FindAllStringSubmatch(string(text), -1) {
 			found++
 			at := root
-			for _, word := range strings.Fields(match[1]) {
+			for word := range strings.FieldsSeq(match[1]) {
 				if !at.HasSubCommands() || strings.Contains(at.Use, "["+word+" ") {
 					break
 				}

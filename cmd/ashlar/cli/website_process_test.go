@@ -250,7 +250,7 @@ func TestPublicBucketNamesTheMissingFlag(t *testing.T) {
 
 func TestWrongPublicURLs(t *testing.T) {
 	cases := map[string]string{"--s3-url https://s3.a.test --domain a.test": "--domain s3.a.test", "--website-url https://BUCKET.a.test": "needs --website-listen"}
-	for _, wrong := range strings.Fields("a.test a.test:80 ftp://a.test https://a.test/s3 https://a.test?x https://u@a.test https://*.a.test http://0.0.0.0:1 http://:1 http://a.test:70000 http://a.test,b.test") {
+	for wrong := range strings.FieldsSeq("a.test a.test:80 ftp://a.test https://a.test/s3 https://a.test?x https://u@a.test https://*.a.test http://0.0.0.0:1 http://:1 http://a.test:70000 http://a.test,b.test") {
 		cases["--s3-url "+wrong] = "--s3-url must look like"
 	}
 	for flags, says := range cases {

@@ -259,10 +259,10 @@ func TestRandomPoliciesKeepTheirDecisions(t *testing.T) {
 	}
 	var requests []string
 	for _, bucket := range []string{"a", "ab", "ann", "b-a"} {
-		for _, action := range strings.Fields("ListBucket ListBucketVersions HeadBucket DeleteBucket PutBucketPolicy") {
+		for action := range strings.FieldsSeq("ListBucket ListBucketVersions HeadBucket DeleteBucket PutBucketPolicy") {
 			requests = append(requests, action+" "+bucket)
 		}
-		for _, action := range strings.Fields("GetObject GetObjectVersion GetObjectVersionTagging PutObject PutObjectAcl DeleteObject DeleteObjectVersion") {
+		for action := range strings.FieldsSeq("GetObject GetObjectVersion GetObjectVersionTagging PutObject PutObjectAcl DeleteObject DeleteObjectVersion") {
 			for _, name := range []string{"d", "d/", "d/b-a", "b-a/x"} {
 				requests = append(requests, action+" "+bucket+"/"+name)
 			}

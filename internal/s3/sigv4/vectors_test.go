@@ -67,8 +67,7 @@ func verify(r *http.Request, secret string, now time.Time) (*Signature, error) {
 }
 
 func codeOf(err error) string {
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Code
 	}
 	return ""

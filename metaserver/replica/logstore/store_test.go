@@ -99,7 +99,7 @@ func TestLogIsKept(t *testing.T) {
 func TestCompactionLeavesNothingBehind(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "raft.db")
 	s := openStore(t, path)
-	for i := uint64(0); i < 20; i++ {
+	for i := range uint64(20) {
 		mustStore(t, s, entries(i*500+1, i*500+500, 1))
 	}
 	if err := s.DeleteRange(1, 9000); err != nil {

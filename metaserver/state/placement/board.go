@@ -1,5 +1,7 @@
 package placement
 
+import "slices"
+
 // nobody is the sentinel index for "no node", as in an empty replica slot. The search also uses it for "no partition"
 // and "no step".
 const nobody = -1
@@ -61,7 +63,7 @@ func newBoard(in Input) *board {
 func (b *board) appendNumbers(to []int, ids []uint32) []int {
 	for i, id := range ids {
 		v := findNode(b.nodes, id)
-		if contains(ids[:i], id) {
+		if slices.Contains(ids[:i], id) {
 			v = nobody
 		}
 		to = append(to, v)
@@ -178,7 +180,7 @@ func (b *board) keepPlaces() {
 	for _, beyond := range []bool{false, true} {
 		for p := range b.partitions {
 			for _, v := range b.wantedBefore(p) {
-				if v == nobody || !beyond && b.load[v] >= b.quota[v] || contains(b.wantedPlaces(p), v) {
+				if v == nobody || !beyond && b.load[v] >= b.quota[v] || slices.Contains(b.wantedPlaces(p), v) {
 					continue
 				}
 				if b.zoneHasRoom(p, b.zone[v], nobody) {

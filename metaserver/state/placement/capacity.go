@@ -187,7 +187,7 @@ func (f *filling) spreadCopies(mostInZone int) []int {
 		if f.inZone[z] <= f.partitions {
 			distinct++
 		}
-		if !contains(largest, z) {
+		if !slices.Contains(largest, z) {
 			largest = append(largest, z)
 			slices.SortStableFunc(largest, func(x, y int) int { return f.inZone[y] - f.inZone[x] })
 			largest = largest[:min(len(largest), f.wanted-1)]

@@ -142,7 +142,7 @@ func (s *spreading) relieve(p int) bool {
 
 // mayEnter reports whether w is on another machine of the crowded machine's zone, and not in partition p.
 func (s *spreading) mayEnter(p, w int) bool {
-	return s.zone[w] == s.zone[s.crowded] && s.machine[w] != s.crowded && !contains(s.wantedPlaces(p), w)
+	return s.zone[w] == s.zone[s.crowded] && s.machine[w] != s.crowded && !slices.Contains(s.wantedPlaces(p), w)
 }
 
 // exchange moves w from partition q to p, and a node of the crowded machine from p to q, if that spreads both machines.
@@ -153,8 +153,8 @@ func (s *spreading) exchange(p, q, w int) bool {
 	}
 	leaving := nobody
 	for _, v := range s.wantedPlaces(p) {
-		mayLeave := s.machine[v] == s.crowded && !contains(s.wantedPlaces(q), v)
-		isBetter := leaving == nobody || !contains(s.wantedBefore(p), v)
+		mayLeave := s.machine[v] == s.crowded && !slices.Contains(s.wantedPlaces(q), v)
+		isBetter := leaving == nobody || !slices.Contains(s.wantedBefore(p), v)
 		if mayLeave && isBetter {
 			leaving = v
 		}

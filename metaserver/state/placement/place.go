@@ -22,7 +22,7 @@ func (b *board) fillPlaces() {
 func (b *board) hasLeftOutNode() bool {
 	for p := range b.partitions {
 		for _, v := range b.wantedBefore(p) {
-			if v != nobody && !contains(b.wantedPlaces(p), v) {
+			if v != nobody && !slices.Contains(b.wantedPlaces(p), v) {
 				return true
 			}
 		}
@@ -140,7 +140,7 @@ func (d *direct) findAllowedZones(p, from int) (total int) {
 
 // canTake reports whether v is below its quota and may take the replica slot of from in partition p.
 func (d *direct) canTake(p, from, v int) bool {
-	return d.shortfall(v) > 0 && !contains(d.wantedPlaces(p), v) && d.zoneHasRoom(p, d.zone[v], from)
+	return d.shortfall(v) > 0 && !slices.Contains(d.wantedPlaces(p), v) && d.zoneHasRoom(p, d.zone[v], from)
 }
 
 // drawReceiver chooses a node as in a lottery. Each node of the allowed zones that is not in partition p has one ticket
@@ -153,7 +153,7 @@ func (d *direct) drawReceiver(p, ticket int) int {
 			continue
 		}
 		for _, v := range d.members[z] {
-			if contains(d.wantedPlaces(p), v) {
+			if slices.Contains(d.wantedPlaces(p), v) {
 				continue
 			}
 			if ticket < d.shortfall(v) {

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -101,7 +102,7 @@ func countMovedPlaces(before Table, wantedBefore int, after Table, wantedAfter i
 	for p := range after.countPartitions() {
 		was := before.wantedPlaces(p, wantedBefore)
 		for _, id := range after.wantedPlaces(p, wantedAfter) {
-			if !contains(was, id) {
+			if !slices.Contains(was, id) {
 				moved++
 			}
 		}
@@ -166,13 +167,4 @@ func findNode(nodes []Node, id uint32) int {
 		return low
 	}
 	return -1
-}
-
-func contains[T comparable](list []T, x T) bool {
-	for _, y := range list {
-		if x == y {
-			return true
-		}
-	}
-	return false
 }

@@ -91,7 +91,7 @@ func (s *search) searchChains() {
 		}
 	}
 	for p := range s.partitions {
-		for contains(s.wantedPlaces(p), nobody) && s.offerPlace(p, nobody, 0, nobody) {
+		for slices.Contains(s.wantedPlaces(p), nobody) && s.offerPlace(p, nobody, 0, nobody) {
 		}
 	}
 	for i := 0; i < len(s.steps); i++ {
@@ -101,7 +101,7 @@ func (s *search) searchChains() {
 			if s.carried > 0 && !s.isChainPossible(i) {
 				break
 			}
-			if contains(s.wantedPlaces(p), v) {
+			if slices.Contains(s.wantedPlaces(p), v) {
 				s.offerPlace(p, v, cost-s.gainCost(p, v), i)
 			}
 		}
@@ -111,7 +111,7 @@ func (s *search) searchChains() {
 // gainCost returns the cost of giving node v a replica slot in partition p: 0 if v had a slot there in the previous
 // table, and otherwise 1.
 func (s *search) gainCost(p, v int) int {
-	if contains(s.wantedBefore(p), v) {
+	if slices.Contains(s.wantedBefore(p), v) {
 		return 0
 	}
 	return 1
@@ -169,7 +169,7 @@ func (s *search) takeStep(to step) bool {
 			s.zoneFits[z] = 1
 		}
 	}
-	if s.zoneFits[z] < 0 || contains(s.wantedPlaces(to.p), to.node) {
+	if s.zoneFits[z] < 0 || slices.Contains(s.wantedPlaces(to.p), to.node) {
 		return false
 	}
 	if s.shortfall(to.node) > 0 && to.cost <= s.accept {
@@ -261,5 +261,5 @@ func (s *search) findPartition(at step, cost int) int {
 // isLegal reports whether at.node may take over the replica slot of at.from in partition p.
 func (s *search) isLegal(p int, at step) bool {
 	row := s.wantedPlaces(p)
-	return contains(row, at.from) && !contains(row, at.node) && s.zoneHasRoom(p, s.zone[at.node], at.from)
+	return slices.Contains(row, at.from) && !slices.Contains(row, at.node) && s.zoneHasRoom(p, s.zone[at.node], at.from)
 }

@@ -1,6 +1,9 @@
 package placement
 
-import "math/bits"
+import (
+	"math/bits"
+	"slices"
+)
 
 // With scatterFrom nodes or more, algorithm 2 breaks ties between spares by hash. If node numbers decided, the same
 // nodes would always be the first spare, and get twice their share of a repair.
@@ -52,13 +55,13 @@ func (s *spares) nextSpare(p int) int {
 		}
 	}
 	for _, v := range s.sparesBefore(p) {
-		if v != nobody && s.counts[s.zone[v]] == fewest && !contains(s.taken, v) && s.load[v] <= s.quota[v]+s.quota[v]/8 {
+		if v != nobody && s.counts[s.zone[v]] == fewest && !slices.Contains(s.taken, v) && s.load[v] <= s.quota[v]+s.quota[v]/8 {
 			return v
 		}
 	}
 	best := nobody
 	for v, z := range s.zone {
-		if s.counts[z] == fewest && (best == nobody || s.isBetter(p, v, best)) && !contains(s.taken, v) {
+		if s.counts[z] == fewest && (best == nobody || s.isBetter(p, v, best)) && !slices.Contains(s.taken, v) {
 			best = v
 		}
 	}

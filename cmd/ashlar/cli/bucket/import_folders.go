@@ -84,7 +84,7 @@ func readMinIOSecrets(cmd *cobra.Command, a *app.App) (s3.MinIOFolders, map[stri
 }
 
 func checkFolderFlags(cmd *cobra.Command, namesBuckets bool) error {
-	for _, flag := range strings.Fields("at match keys all-keys accept-old-keys age-identity source-ca source-region") {
+	for flag := range strings.FieldsSeq("at match keys all-keys accept-old-keys age-identity source-ca source-region") {
 		if cmd.Flags().Changed(flag) {
 			return protocol.Errorf(protocol.InvalidArgument, "--%s does not apply to MinIO's folders; leave it out", flag)
 		}

@@ -107,8 +107,7 @@ func (v *timeValue) Set(input string) error {
 
 // dropKind strips the error kind prefix from err's text, because the flag error that wraps it adds its own.
 func dropKind(err error) error {
-	var e *protocol.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*protocol.Error](err); ok {
 		return errors.New(e.Detail)
 	}
 	return err

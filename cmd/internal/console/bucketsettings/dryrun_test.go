@@ -12,7 +12,7 @@ import (
 
 func TestTimedOutDryRunNeverLooksComplete(t *testing.T) {
 	funcs := template.FuncMap{}
-	for _, name := range strings.Fields("actionText asset bucketURL bytes count icon name plural prose sentence setting when") {
+	for name := range strings.FieldsSeq("actionText asset bucketURL bytes count icon name plural prose sentence setting when") {
 		funcs[name] = fmt.Sprint
 	}
 	page := template.Must(template.New("").Funcs(funcs).ParseFS(files, "templates/common.part.html"))

@@ -19,7 +19,7 @@ func TestFilter(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, path := range strings.Fields(c.in + " " + c.out) {
+		for path := range strings.FieldsSeq(c.in + " " + c.out) {
 			bucket, name, _ := strings.Cut(path, "/")
 			s, want := f.selectIn(bucket), slices.Contains(strings.Fields(c.in), path)
 			listed := slices.DeleteFunc(s.roots(), func(root string) bool { return !strings.HasPrefix(name, root) })

@@ -46,7 +46,7 @@ func realFiles(t testing.TB) files {
 // export returns the files of an archive. Those that are not given, by their names without .json, are empty.
 func export(given files) files {
 	all := files{}
-	for _, name := range strings.Fields("users policies groups svcaccts user_mappings group_mappings") {
+	for name := range strings.FieldsSeq("users policies groups svcaccts user_mappings group_mappings") {
 		all["iam-assets/"+name+".json"] = "{}"
 	}
 	for name, content := range given {

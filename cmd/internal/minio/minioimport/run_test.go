@@ -149,7 +149,7 @@ func TestImportNamesWhatCannotCome(t *testing.T) {
 	}
 	s.expect(true, "ann GetObject docs/x", "all PutObject home/ann/x", "narrow PutObject home/ann/in/x", "a/b PutObject inbox/x", "of-zoe GetObject docs/x", "of-root PutObject home/root/x", "ann ListAllMyBuckets /")
 	s.expect(false, "all PutObject home/all/x", "narrow PutObject home/ann/x", "narrow PutObject docs/ann/in/x", "a/b PutObject docs/x", "of-root GetObject docs/x", "a/b ListAllMyBuckets /", "narrow ListAllMyBuckets /", "of-root ListAllMyBuckets /")
-	for _, id := range strings.Fields("Bob bob off locked guarded expired admin lost grouped inactive of-former-root of-ldap") {
+	for id := range strings.FieldsSeq("Bob bob off locked guarded expired admin lost grouped inactive of-former-root of-ldap") {
 		s.expect(false, id+" GetObject docs/x")
 	}
 	if k, err := s.Key(t.Context(), "dated"); err != nil || time.UnixMilli(k.EndsUnixMs).Sub(inAYear).Abs() > expiryTolerance {

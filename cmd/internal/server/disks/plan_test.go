@@ -12,10 +12,10 @@ import (
 // recordOf describes a machine whose disk x is mounted at /x.
 func recordOf(revision uint64, disks, lost string) Record {
 	r := Record{Revision: revision, Machine: protocol.ID{1}, Cluster: protocol.ID{2}, Name: "host1"}
-	for _, id := range strings.Fields(disks) {
+	for id := range strings.FieldsSeq(disks) {
 		r.Disks = append(r.Disks, Entry{ID: id, Path: "/" + id, Mount: "/" + id, Source: "/"})
 	}
-	for _, id := range strings.Fields(lost) {
+	for id := range strings.FieldsSeq(lost) {
 		r.Lost = append(r.Lost, Entry{ID: id, Path: "/" + id, Mount: "/" + id, Source: "/"})
 	}
 	return r

@@ -9,7 +9,7 @@ import (
 
 // parseRules reads rules such as "+*.jpg -tmp/".
 func parseRules(rules string) (f Filter, err error) {
-	for _, r := range strings.Fields(rules) {
+	for r := range strings.FieldsSeq(rules) {
 		if err := f.Add(r[1:], r[0] == '+'); err != nil {
 			return f, err
 		}
@@ -35,18 +35,18 @@ func TestFilter(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, name := range strings.Fields(c.included) {
+		for name := range strings.FieldsSeq(c.included) {
 			if !f.Includes(name) {
 				t.Errorf("%s: excludes %q", c.rules, name)
 			}
 			checkReaches(t, f, name)
 		}
-		for _, name := range strings.Fields(c.excluded) {
+		for name := range strings.FieldsSeq(c.excluded) {
 			if f.Includes(name) {
 				t.Errorf("%s: includes %q", c.rules, name)
 			}
 		}
-		for _, name := range strings.Fields(c.unread) {
+		for name := range strings.FieldsSeq(c.unread) {
 			if f.Reaches(name) {
 				t.Errorf("%s: reads %q", c.rules, name)
 			}
