@@ -38,6 +38,8 @@ type countedBody struct {
 	load  *load.Request
 	// ended means that the body is complete, or its client has stalled.
 	ended bool
+	// isDeclined means that the request is refused in place of 100 Continue.
+	isDeclined bool
 }
 
 func (b *countedBody) Read(p []byte) (int, error) { return b.limit.Receive(b.readAndCount, p) }
@@ -103,7 +105,8 @@ func (q *request) prepareDiscard(r *http.Request) bool {
 		return false
 	}
 	q.response.last = true
-	if expectsContinue(r) && q.body.count == 0 {
+	q.body.isDeclined = expectsContinue(r) && q.body.count == 0
+	if q.body.isDeclined {
 		// The client may never send this body. HAProxy ignores Connection: close, and would take the client's next
 		// request for the body. It does close the connection after a response without a length.
 		q.response.endsBy = connlimit.FindHalfCloser(r)
@@ -119,6 +122,15 @@ func (q *request) discardBody() {
 	}
 	if half := q.response.endsBy; half != nil && half.CloseWrite() != nil {
 		return
+	}
+	if q.body.isDeclined {
+		// net/http no longer reads this body, but a client that has tired of waiting sends it.
+		conn, _, err := control.Hijack()
+		if err != nil {
+			return
+		}
+		defer conn.Close()
+		q.body.ReadCloser = conn
 	}
 	begun, buffer := time.Now(), make([]byte, 32<<10)
 	for q.body.count < maxDiscard && (q.verified || time.Since(begun) < strangerDiscard) {

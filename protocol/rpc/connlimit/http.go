@@ -25,7 +25,7 @@ func FindHalfCloser(r *http.Request) HalfCloser {
 }
 
 // Apply bounds the connections of s, which must not serve yet. refuse responds to requests on connections above the
-// limits; err has the kind Busy.
+// limits; err has the kind Busy. A hijacked connection counts until its handler returns.
 func (l *Limiter) Apply(s *http.Server, refuse func(w http.ResponseWriter, r *http.Request, err error)) {
 	var conns sync.Map // from net.Conn to *Conn
 	next, withConn := s.Handler, s.ConnContext
@@ -50,7 +50,10 @@ func (l *Limiter) Apply(s *http.Server, refuse func(w http.ResponseWriter, r *ht
 			c.Begin()
 		case http.StateIdle:
 			c.Wait()
-		case http.StateClosed, http.StateHijacked:
+		case http.StateHijacked:
+			conns.Delete(conn)
+			c.isHijacked = true
+		case http.StateClosed:
 			conns.Delete(conn)
 			l.Remove(c)
 		}
@@ -62,6 +65,11 @@ func (l *Limiter) Apply(s *http.Server, refuse func(w http.ResponseWriter, r *ht
 				refuse(w, r, err)
 				return
 			}
+			defer func() {
+				if c.isHijacked {
+					l.Remove(c)
+				}
+			}()
 		}
 		next.ServeHTTP(w, r)
 	})
