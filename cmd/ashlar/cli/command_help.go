@@ -62,7 +62,7 @@ func describeCommand(c *cobra.Command, shown []string) string {
 		}
 	}
 	for _, s := range sections {
-		fmt.Fprintf(&b, "\n%s:\n%s", cmp.Or(s.Title, "Flags"), s.Flags.FlagUsages())
+		fmt.Fprintf(&b, "\n%s:\n%s", cmp.Or(s.Title, "Flags"), FormatFlags(s.Flags, 0))
 	}
 	b.WriteString("\n")
 	if shown != nil {

@@ -120,8 +120,8 @@ func describeDailyCommands(groups []commandGroup) string {
 func describeAllCommands(root *cobra.Command, groups []commandGroup) string {
 	root.InitDefaultHelpFlag()
 	return listCommands(groups, commandGroup.all) +
-		"\nFlags:\n" + root.LocalNonPersistentFlags().FlagUsages() +
-		"\nGlobal Flags:\n" + root.PersistentFlags().FlagUsages() +
+		"\nFlags:\n" + FormatFlags(root.LocalNonPersistentFlags(), 0) +
+		"\nGlobal Flags:\n" + FormatFlags(root.PersistentFlags(), 0) +
 		"\n`ashlar help COMMAND` describes one command.\n"
 }
 

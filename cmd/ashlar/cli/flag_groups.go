@@ -63,3 +63,17 @@ func FlagSections(c *cobra.Command) (sections []FlagSection) {
 	})
 	return slices.DeleteFunc(append(sections, rest), func(s FlagSection) bool { return !s.Flags.HasAvailableFlags() })
 }
+
+// FormatFlags lists flags with their descriptions, wrapped at columns unless that is 0.
+func FormatFlags(flags *pflag.FlagSet, columns int) string {
+	shown := pflag.FlagSet{SortFlags: flags.SortFlags}
+	flags.VisitAll(func(f *pflag.Flag) {
+		plain := *f
+		if f.Value.Type() == "bool" {
+			// Without the method IsBoolFlag, pflag does not append "[=true|false]" to the name.
+			plain.Value = struct{ pflag.Value }{f.Value}
+		}
+		shown.AddFlag(&plain)
+	})
+	return shown.FlagUsagesWrapped(columns)
+}

@@ -44,7 +44,7 @@ func formatMarkdown(c *cobra.Command, heading string) string {
 		b.WriteString("Examples:\n\n" + formatCodeBlock(c.Example))
 	}
 	for _, s := range cli.FlagSections(c) {
-		fmt.Fprintf(&b, "%s:\n\n%s", cmp.Or(s.Title, "Flags"), formatCodeBlock(s.Flags.FlagUsagesWrapped(codeColumns)))
+		fmt.Fprintf(&b, "%s:\n\n%s", cmp.Or(s.Title, "Flags"), formatCodeBlock(cli.FormatFlags(s.Flags, codeColumns)))
 	}
 	if c.HasParent() {
 		for _, sub := range subcommands(c) {

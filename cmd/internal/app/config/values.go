@@ -33,7 +33,7 @@ func ParseAsWritten(root *cobra.Command, env func(string) (string, bool)) {
 			if f.DefValue == "0s" {
 				f.DefValue = ""
 			}
-		case strings.HasPrefix(f.Value.Type(), "int") || strings.HasPrefix(f.Value.Type(), "uint"):
+		case isWholeNumber(f.Value.Type()):
 			if _, many := f.Value.(pflag.SliceValue); !many {
 				f.Value = &numberValue{f.Value}
 			}
@@ -76,15 +76,17 @@ func ParseAsWritten(root *cobra.Command, env func(string) (string, bool)) {
 func ExplainBadValue(f *pflag.Flag, value string, err error) error {
 	kind := f.Value.Type()
 	switch {
-	case !errors.Is(err, strconv.ErrSyntax) && !errors.Is(err, strconv.ErrRange):
-		return err
 	case kind == "bool":
 		return fmt.Errorf("want true or false, not %s", protocol.Quote(value))
+	case !isWholeNumber(kind):
+		return err
 	case kind == "uint32":
 		return fmt.Errorf("want a whole number from 0 to %d, not %s", uint32(math.MaxUint32), protocol.Quote(value))
 	}
 	return fmt.Errorf("want a whole number of 0 or more, not %s", protocol.Quote(value))
 }
+
+func isWholeNumber(kind string) bool { return strings.HasPrefix(strings.TrimPrefix(kind, "u"), "int") }
 
 type timeValue struct {
 	pflag.Value
