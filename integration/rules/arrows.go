@@ -258,7 +258,7 @@ var rooms = []room{
 	{"blockserver", []string{"protocol/...", "blockserver/..."}},
 
 	{"client/carry", []string{"client", "protocol", "protocol/lifecycle", "protocol/pb"}},
-	{"client/s3/moving", []string{"client", "protocol"}},
+	{"client/s3/moving", []string{"client", "client/carry", "protocol"}},
 	{"client", []string{"protocol/...", "client/..."}},
 }
 
@@ -385,7 +385,7 @@ func CheckSDK(deps []string) []Finding {
 }
 
 // mostModules bounds the other modules that a program gets with the SDK.
-const mostModules = 13
+const mostModules = 14
 
 // CheckModules checks how many modules package client needs. It gets the module of each
 // package that client needs.

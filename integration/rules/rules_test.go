@@ -108,11 +108,11 @@ func TestSDKReportsBadSource(t *testing.T) {
 	checkReports(t, found, "needs github.com/hashicorp/raft-boltdb/v2")
 
 	modules := []string{Module, Module}
-	for i := range 14 {
+	for i := range mostModules + 1 {
 		modules = append(modules, "example.com/m"+string(rune('a'+i)))
 	}
-	checkReports(t, CheckModules(modules), "needs 14 other modules")
-	checkClean(t, CheckModules(modules[:15]))
+	checkReports(t, CheckModules(modules), fmt.Sprintf("needs %d other modules", mostModules+1))
+	checkClean(t, CheckModules(modules[:len(modules)-1]))
 }
 
 // keptFiles lists the files that the repository keeps.
