@@ -79,9 +79,9 @@ type pinned struct {
 
 // NewClient returns a client without connections.
 func NewClient(cfg ClientConfig) *Client {
-	setDefaultTime(&cfg.Timeout, DefaultTimeout)
-	setDefaultInt(&cfg.MaxConnsPerHost, DefaultMaxConnsPerHost)
-	setDefaultInt(&cfg.MaxAnswer, protocol.MaxMetaAnswerLevel2)
+	setDefault(&cfg.Timeout, DefaultTimeout)
+	setDefault(&cfg.MaxConnsPerHost, DefaultMaxConnsPerHost)
+	setDefault(&cfg.MaxAnswer, protocol.MaxMetaAnswerLevel2)
 	c := &Client{cfg: cfg, ids: newRequestIDs(), hosts: map[string]*host{}}
 	if !cfg.Cluster.IsZero() {
 		c.pinCluster(cfg.Cluster)
