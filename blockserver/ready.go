@@ -16,6 +16,9 @@ var catchUpBackoff = sleep.Backoff{First: 100 * time.Millisecond, Max: 5 * time.
 // readyz handles GET /readyz. It succeeds if the node can store blocks, and has caught up once since its start, so that
 // the next one may stop. Anybody may ask, so it sends no request itself.
 func (s *Server) readyz(ctx *fasthttp.RequestCtx) error {
+	if err := checkMethod(ctx, "GET, HEAD", fasthttp.MethodGet, fasthttp.MethodHead); err != nil {
+		return err
+	}
 	if _, err := s.requireRegistration(); err != nil {
 		return err
 	}
