@@ -184,8 +184,8 @@ func TestAStalledApplierGivesLeadershipUp(t *testing.T) {
 			others := g.others(stalled)
 			committed := l.raftNode().CommitIndex()
 			func() {
-				stalled.progress.mu.Lock()
-				defer stalled.progress.mu.Unlock()
+				stalled.states.mu.Lock()
+				defer stalled.states.mu.Unlock()
 				go func() { _, _ = l.Propose(t.Context(), putCommand("key", "stalled")) }()
 				wait.Until(t, "the commit", func() bool { return l.raftNode().CommitIndex() > committed || !l.lead.now.Load().Leader })
 				if stalled != l {
