@@ -45,7 +45,7 @@ func parse(text []byte) (any, error) {
 	tree, err := readTree(d, 0)
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return nil, invalid("the JSON text ends too early")
+		return nil, invalid("unexpected end of JSON input")
 	case err != nil:
 		return nil, invalid("%s", protocol.AsError(err).Detail)
 	}
