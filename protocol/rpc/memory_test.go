@@ -33,6 +33,7 @@ func TestProtobufMemoryIsAnUpperBound(t *testing.T) {
 		m := new(pb.CommitRequest)
 		estimate := protobufMemory(body, m.ProtoReflect().Descriptor(), 0)
 		runtime.GC()
+		runtime.GC() // What other tests have left in a sync.Pool outlasts one collection.
 		runtime.ReadMemStats(&before)
 		err := m.UnmarshalVT(body)
 		runtime.GC()
