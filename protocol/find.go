@@ -18,22 +18,26 @@ func CheckPattern(pattern string) error {
 	return nil
 }
 
-// MatchName reports whether the name of an object matches a pattern of [path.Match], in a search below prefix. A
-// pattern without a slash is compared with the last part of the name, any other with the whole name. A pattern that
-// begins and ends with ** is compared with all that follows the prefix, and its wildcards match slashes too. The empty
-// pattern matches every name.
-func MatchName(pattern, prefix, name string) bool {
-	switch {
-	case pattern == "":
+// MatchName reports whether the name of an object matches a pattern of [path.Match]. A pattern without a slash is
+// compared with the last part of the name, any other with the whole name. The empty pattern matches every name.
+func MatchName(pattern, name string) bool {
+	if pattern == "" {
 		return true
-	case strings.HasPrefix(pattern, "**") && strings.HasSuffix(pattern, "**"):
-		pattern = hideSlashes(pattern)
-		name = hideSlashes(strings.TrimPrefix(name, prefix))
-	case !strings.Contains(pattern, "/"):
+	}
+	if !strings.Contains(pattern, "/") {
 		name = path.Base(name)
 	}
 	matches, _ := path.Match(pattern, name)
 	return matches
+}
+
+// MatchBelow is [MatchName] in a search below prefix. There, a pattern that begins and ends with ** is compared with all
+// that follows the prefix, and its wildcards match slashes too.
+func MatchBelow(pattern, prefix, name string) bool {
+	if strings.HasPrefix(pattern, "**") && strings.HasSuffix(pattern, "**") {
+		return MatchName(hideSlashes(pattern), hideSlashes(strings.TrimPrefix(name, prefix)))
+	}
+	return MatchName(pattern, name)
 }
 
 func hideSlashes(text string) string { return strings.ReplaceAll(text, "/", "\x00") }

@@ -25,7 +25,7 @@ func TestMatchName(t *testing.T) {
 		{"**top**", "top/video/raw/a.mp4", false},
 		{"*raw*", "top/video/raw/a.mp4", false},
 	} {
-		if err := CheckPattern(c.pattern); err != nil || MatchName(c.pattern, "top/", c.name) != c.want {
+		if err := CheckPattern(c.pattern); err != nil || MatchBelow(c.pattern, "top/", c.name) != c.want {
 			t.Errorf("%q on %q: want %v; %v", c.pattern, c.name, c.want, err)
 		}
 	}

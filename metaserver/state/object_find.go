@@ -154,7 +154,7 @@ func (s *search) seekAll(bases [][]byte, from string) (name string, inAll bool, 
 func (s *search) examine(name string, value []byte) error {
 	q := s.q
 	s.rows += 1 + (len(value)+len(q.Pattern)*len(name))/findUnit
-	if !protocol.MatchName(q.Pattern, q.Prefix, name) {
+	if !protocol.MatchBelow(q.Pattern, q.Prefix, name) {
 		return nil
 	}
 	o := &record.Object{}
