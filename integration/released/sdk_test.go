@@ -32,7 +32,7 @@ func TestExportedNames(t *testing.T) {
 			fullName := path.Base(folder) + "." + name
 			broken = append(broken, fullName)
 			isExempt := folder == "client" && isForTools(name)
-			if !isExempt && !slices.Contains(removedNames, fullName) {
+			if !isExempt && !hadInternalType.MatchString(change) && !slices.Contains(removedNames, fullName) {
 				t.Errorf("a program built against the last release no longer builds: %s: %s", fullName, change)
 			}
 		}
@@ -64,6 +64,10 @@ func readCallsForTools(t *testing.T, file string) (isListed func(name string) bo
 		return strings.Contains(section, "["+name+"]") || strings.HasSuffix(name, "FromWire")
 	}
 }
+
+// hadInternalType matches the change of a field or function that no other module could use, because it took a pointer to a
+// type of an internal package.
+var hadInternalType = regexp.MustCompile(`^changed from (func\()?\*\S+/ashlar/internal/`)
 
 // pointerReceiver matches the "(*Client)" in the name of a method.
 var pointerReceiver = regexp.MustCompile(`\(\*(\w+)\)`)
