@@ -45,7 +45,7 @@ func TestAWriteWaitsForTheMirror(t *testing.T) {
 		for nodes := 2; nodes <= 3; nodes++ {
 			synctest.Test(t, func(t *testing.T) {
 				w, second := newMirrorWorld(t, nodes, state)
-				delayPuts(second, 2500 * time.Millisecond)
+				delayPuts(second, 2500*time.Millisecond)
 				if got := w.storeBlock(0); slices.Contains(got, second.id) != waits {
 					t.Errorf("%v with %d nodes: acknowledged by %v", state, nodes, got)
 				}
@@ -58,7 +58,7 @@ func TestAWriteGoesOnOnceTheMirrorIsPaused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const pausedAfter = 2200 * time.Millisecond
 		w, second := newMirrorWorld(t, 2, pb.MirrorState_MIRROR_STATE_IN_SYNC)
-		delayPuts(second, 30 * time.Second)
+		delayPuts(second, 30*time.Second)
 		time.AfterFunc(pausedAfter, func() { w.setMirror(pb.MirrorState_MIRROR_STATE_ALONE) })
 		begun := time.Now()
 		p, _ := w.newEncodedBlock([]byte("block"))
