@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -115,7 +116,7 @@ func (q *request) prepareDiscard(r *http.Request) bool {
 }
 
 // discardBody sends the refusal, and reads until the client has stopped sending.
-func (q *request) discardBody() {
+func (q *request) discardBody(ctx context.Context) {
 	control := q.response.control
 	if control.Flush() != nil {
 		return
@@ -130,6 +131,8 @@ func (q *request) discardBody() {
 			return
 		}
 		defer conn.Close()
+		// A server that stops does not close hijacked connections.
+		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 		q.body.ReadCloser = conn
 	}
 	begun, buffer := time.Now(), make([]byte, 32<<10)

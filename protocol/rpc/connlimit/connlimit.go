@@ -62,8 +62,6 @@ type Conn struct {
 	Address netip.Addr
 
 	conn net.Conn
-	// isHijacked is set by the goroutine of the connection's handler.
-	isHijacked bool
 	// since is when the connection was accepted. waitsSince is the time since which it has waited for a request; 0
 	// while one is in progress. Both are in nanoseconds.
 	since      int64

@@ -37,6 +37,8 @@ type headConn struct {
 	net.Conn
 	// limited is set by NewConn.
 	limited *Conn
+	// onClose is set when the connection is hijacked, because net/http then does not report its end.
+	onClose func()
 }
 
 // Unwrap returns the connection that the listener inside of Listen has accepted.
@@ -56,6 +58,14 @@ func (c *headConn) Read(p []byte) (int, error) {
 		c.limited.Count(2*len(head) + fields*FieldMemory)
 	}
 	return n, err
+}
+
+// Close implements net.Conn.
+func (c *headConn) Close() error {
+	if c.onClose != nil {
+		defer c.onClose()
+	}
+	return c.Conn.Close()
 }
 
 // CloseWrite tells the client that the response is complete.

@@ -13,8 +13,7 @@ type connKey struct{}
 // HalfCloser is a connection that can end its sending, and go on reading.
 type HalfCloser interface{ CloseWrite() error }
 
-// FindHalfCloser returns the connection of a request to a server that Apply has prepared, or nil. Unlike a hijacked
-// connection, it goes on counting against the limits.
+// FindHalfCloser returns the connection of a request to a server that Apply has prepared, or nil.
 func FindHalfCloser(r *http.Request) HalfCloser {
 	c, ok := r.Context().Value(connKey{}).(*Conn)
 	if !ok {
@@ -25,7 +24,7 @@ func FindHalfCloser(r *http.Request) HalfCloser {
 }
 
 // Apply bounds the connections of s, which must not serve yet. refuse responds to requests on connections above the
-// limits; err has the kind Busy. A hijacked connection counts until its handler returns.
+// limits; err has the kind Busy. A hijacked connection from Listen counts until it is closed.
 func (l *Limiter) Apply(s *http.Server, refuse func(w http.ResponseWriter, r *http.Request, err error)) {
 	var conns sync.Map // from net.Conn to *Conn
 	next, withConn := s.Handler, s.ConnContext
@@ -52,7 +51,11 @@ func (l *Limiter) Apply(s *http.Server, refuse func(w http.ResponseWriter, r *ht
 			c.Wait()
 		case http.StateHijacked:
 			conns.Delete(conn)
-			c.isHijacked = true
+			if head, ok := conn.(*headConn); ok {
+				head.onClose = func() { l.Remove(c) }
+			} else {
+				l.Remove(c)
+			}
 		case http.StateClosed:
 			conns.Delete(conn)
 			l.Remove(c)
@@ -65,11 +68,6 @@ func (l *Limiter) Apply(s *http.Server, refuse func(w http.ResponseWriter, r *ht
 				refuse(w, r, err)
 				return
 			}
-			defer func() {
-				if c.isHijacked {
-					l.Remove(c)
-				}
-			}()
 		}
 		next.ServeHTTP(w, r)
 	})

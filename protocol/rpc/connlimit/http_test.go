@@ -1,37 +1,39 @@
 package connlimit
 
 import (
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"testing"
 )
 
-func TestAHijackedConnectionCountsUntilItsHandlerReturns(t *testing.T) {
-	l := New(10, 10)
+func TestAHijackedConnectionCountsUntilItIsClosed(t *testing.T) {
+	l, hijacked := New(10, 10), make(chan net.Conn, 1)
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		conn, _, err := http.NewResponseController(w).Hijack()
 		if err != nil {
 			t.Error(err)
-			return
 		}
-		defer conn.Close()
-		if open, _ := l.Count(); open != 1 {
-			t.Errorf("%d connections count while the handler runs", open)
-		}
+		hijacked <- conn
 	}))
 	l.Apply(s.Config, func(_ http.ResponseWriter, _ *http.Request, err error) { t.Error(err) })
-	limited, returned := s.Config.Handler, make(chan struct{})
-	s.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		defer close(returned)
-		limited.ServeHTTP(w, r)
-	})
+	s.Listener = Listen(s.Listener)
 	s.Start()
 	defer s.Close()
-	if response, err := s.Client().Get(s.URL); err == nil {
-		t.Fatalf("a closed connection has the response %s", response.Status)
+	client, err := net.Dial("tcp", s.Listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
 	}
-	<-returned
+	defer client.Close()
+	if _, err := client.Write([]byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n")); err != nil {
+		t.Fatal(err)
+	}
+	conn := <-hijacked
+	if open, _ := l.Count(); open != 1 {
+		t.Errorf("%d connections count while one is hijacked", open)
+	}
+	_ = conn.Close()
 	if open, _ := l.Count(); open != 0 {
-		t.Errorf("%d connections count after the handler has returned", open)
+		t.Errorf("%d connections count after the only one was closed", open)
 	}
 }
