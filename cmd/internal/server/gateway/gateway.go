@@ -37,6 +37,8 @@ const (
 	longestCleanPause = 24 * time.Hour
 	// maxHeader bounds the headers of a request, in bytes.
 	maxHeader = 64 << 10
+	// maxHeaderLines leaves room for user metadata in the shortest possible lines. net/http's default does not.
+	maxHeaderLines = protocol.MaxUserMetadata + http.DefaultMaxHeaderValueCount
 )
 
 // CheckAddress refuses a non-loopback address for a port without TLS. The argument instead is the alternative that the
@@ -147,6 +149,7 @@ func Serve(ctx context.Context, listener net.Listener, cfg Config) error {
 
 func newServer(handler *front, cfg Config) *http.Server {
 	server := newHTTPServer(handler, cfg.S3.Logger)
+	server.MaxHeaderValueCount = maxHeaderLines
 	conns := connlimit.New(cfg.Limits.Conns, cfg.Limits.ConnsPerAddress)
 	if proxies := cfg.S3.TrustedProxies; len(proxies) > 0 {
 		conns.IsProxy = proxies.Contains

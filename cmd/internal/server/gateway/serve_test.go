@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -25,6 +26,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // running is a gateway with a cluster of its own.
@@ -174,4 +176,14 @@ func TestWatchDoesNotHoldShutdown(t *testing.T) {
 	if _, err := io.ReadAll(stream.Body); err == nil {
 		t.Error("the stream has ended as if nothing could be missing")
 	}
+}
+
+func TestUserMetadataMayConsistOfManyKeys(t *testing.T) {
+	g := startGateway(t, Config{}, nil)
+	g.must(s3test.Request{Method: http.MethodPut, Path: "/media"})
+	header := http.Header{}
+	for i := range protocol.MaxUserMetadata / len("zzv") {
+		header.Set("X-Amz-Meta-"+strconv.FormatInt(int64(i), 36), "v")
+	}
+	g.must(s3test.Request{Method: http.MethodPut, Path: "/media/film", Header: header})
 }
