@@ -13,7 +13,7 @@
 //
 // There are three ports: the client port (package api, over protocol/rpc), the Raft port
 // (package replica) and the admin port (package api/admin). While this server is the
-// leader, package dispatch does the leader's work. Package internal/credentials keeps the
+// leader, package dispatch does the leader's work. Package credentials keeps the
 // certificate authority and the other secrets. [Start] returns when the ports are open
 // and the replica runs. [Server.Ready] is closed when this server has its role, the log has
 // its addresses, and a leader is known. [Server.Close] completes running requests, hands
@@ -22,7 +22,7 @@
 //
 // [Run] rebuilds a server whose metadata is damaged from the other members (selfrepair.go).
 //
-// A server with Config.Machine votes only if the leader decides so (package internal/suffrage).
+// A server with Config.Machine votes only if the leader decides so (package replica/suffrage).
 // [WantedInZones] says how many such servers a machine should run. One that is no longer needed ends
 // with [ErrRemoved].
 //
