@@ -105,6 +105,7 @@ func TestRealStores(t *testing.T) {
 			if args = append(args, "--stores", "minio1", "--minio", minio); !isContainer() {
 				args = append(args, "--stores", "minio4")
 			}
+			break // A later folder has the MinIO of 2023, which ignores If-None-Match: *.
 		}
 	}
 	var out strings.Builder

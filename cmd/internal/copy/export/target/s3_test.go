@@ -57,7 +57,7 @@ func checkStore(t *testing.T, endpoint string) {
 	expect(t, errors.Join(foreign.PutPart(ctx, 1, []byte("x")), foreign.Complete(ctx)), nil)
 
 	other := newStore(t, endpoint, "")
-	other.cfg.BreakLock = true
+	other.lock.plain.cfg.BreakLock = true
 	expect(t, other.Lock(ctx), nil)
 	expect(t, resumed.Put(ctx, File{Name: "manifest", Durable: true}, strings.NewReader("")), ErrLocked)
 	expect(t, other.Close(), nil)
