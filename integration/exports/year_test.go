@@ -63,6 +63,7 @@ func TestYear(t *testing.T) {
 			y := newYear(t)
 			y.medium = c.open(y)
 			if c.encrypted {
+				//lint:ignore SA1019 Most users have such a key.
 				y.identity = must(age.GenerateX25519Identity())
 				y.check(os.WriteFile(filepath.Join(y.dir, "export.key"), []byte(y.identity.String()), 0o600))
 				y.target += " --age-identity export.key"

@@ -49,6 +49,7 @@ func (w *world) exportOf(s *site) *exported {
 	if w.exports[s] == nil {
 		e := &exported{place: []string{w.t.TempDir()}}
 		if w.oneIn(2) {
+			//lint:ignore SA1019 Most users have such a key.
 			identity, err := age.GenerateX25519Identity()
 			w.must(err)
 			e.place = append(e.place, "--age-identity", s.write("age.key", identity.String()))

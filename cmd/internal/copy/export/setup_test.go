@@ -213,6 +213,7 @@ func newWorld(t *testing.T, opts ...ashlartest.Option) *world {
 }
 
 func newKeys() *target.Keys {
+	//lint:ignore SA1019 Most users have such a key.
 	id := must(age.GenerateX25519Identity())
 	return &target.Keys{Identities: []age.Identity{id}, Recipients: []age.Recipient{id.Recipient()}, PublicKeys: []string{id.Recipient().String()}}
 }

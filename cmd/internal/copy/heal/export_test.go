@@ -33,6 +33,7 @@ func TestAnExportMendsObjects(t *testing.T) {
 	files, err := target.OpenFolder(t.TempDir())
 	must(t, err)
 	defer files.Close()
+	//lint:ignore SA1019 Most users have such a key.
 	identity, err := age.GenerateX25519Identity()
 	must(t, err)
 	keys := &target.Keys{Identities: []age.Identity{identity}, Recipients: []age.Recipient{identity.Recipient()}}

@@ -51,6 +51,7 @@ func ReadKeys(identityFile string, moreRecipients []string) (*Keys, error) {
 	}
 	slices.Sort(k.PublicKeys)
 	k.PublicKeys = slices.Compact(k.PublicKeys)
+	//lint:ignore SA1019 Existing exports have X25519 keys, and the age-keygen of Debian makes no others.
 	k.Recipients, err = age.ParseRecipients(strings.NewReader(strings.Join(k.PublicKeys, "\n")))
 	if err != nil || len(k.Recipients) != len(k.PublicKeys) {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "--age-recipient must be a public key that begins with age1, as `age-keygen -y FILE` prints it")

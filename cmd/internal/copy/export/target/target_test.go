@@ -204,6 +204,7 @@ func TestFolderIsGone(t *testing.T) {
 }
 
 func newKeys(t *testing.T, moreRecipients ...string) *Keys {
+	//lint:ignore SA1019 Most users have such a key.
 	identity, err := age.GenerateX25519Identity()
 	expect(t, err, nil)
 	file := filepath.Join(t.TempDir(), "key")
