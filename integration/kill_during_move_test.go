@@ -199,9 +199,10 @@ func (c copier) testWaitingJob() {
 	}
 	restartLeader(c.t, c.ctx, c.cluster)
 	c.must(c.cluster.WaitReady(c.ctx))
-	if status, _ := c.cluster.Command(c.ctx, "status").CombinedOutput(); !strings.Contains(string(status), "waits for more copies of the blocks of 100 objects") {
-		c.t.Errorf("the status does not say what the job waits for:\n%s", status)
-	}
+	wait.Until(c.t, "the status to say what the job waits for", func() bool {
+		status, _ := c.cluster.Command(c.ctx, "status").CombinedOutput()
+		return strings.Contains(string(status), "waits for more copies of the blocks of 100 objects")
+	})
 	if _, err := c.sdk.Stat(c.ctx, "ledger", "0"); !errors.Is(err, client.ErrNotFound) {
 		c.t.Errorf("an object with one copy has appeared: %v", err)
 	}

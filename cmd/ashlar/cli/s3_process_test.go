@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/client/embedded"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/client/s3/s3test"
+	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -160,7 +161,9 @@ func TestS3TLS(t *testing.T) {
 // TestS3WaitsForCluster: a gateway that starts before its cluster says so, is alive but not ready, and serves later.
 func TestS3WaitsForCluster(t *testing.T) {
 	tier.Need(t, tier.CI)
-	c := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
+	// While the metaserver is down, any connection could take a port that the kernel has chosen.
+	reserved := func(cfg *embedded.Config) { cfg.BasePort = cluster.ReserveBasePort(t) }
+	c := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1), reserved)
 	endpoints, address := strings.Join(c.Endpoints(), ","), freeAddress(t)
 	if err := c.KillMetaserver(0); err != nil {
 		t.Fatal(err)

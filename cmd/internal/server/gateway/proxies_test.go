@@ -36,6 +36,7 @@ var proxies = []struct{ program, args, config string }{
 		timeout connect 5s
 		timeout client 50s
 		timeout server 50s
+		timeout check 50s # Otherwise a check must end within its short interval.
 	listen s3
 		bind FRONT
 		option httpchk
