@@ -53,7 +53,7 @@ func (b *bucketImport) arrivesHidden(v remote.Version, p *namePlan) bool {
 	return v.ID != p.theirs[len(p.theirs)-1].ID && b.Move == nil && !b.ignoresCurrent
 }
 
-// settleCurrent hides or uncovers a name after its import. It reports failures as import problems, as check does.
+// settleCurrent hides or uncovers a name after its import.
 func (b *bucketImport) settleCurrent(ctx context.Context, p *namePlan) error {
 	// During a move, clients read MinIO's files until the operator gives up their damaged versions.
 	mayHide := p.hasFailed && (b.Move == nil || b.SkipFailed)
@@ -61,11 +61,10 @@ func (b *bucketImport) settleCurrent(ctx context.Context, p *namePlan) error {
 	if isSettled || !b.writes() || b.versioning == client.VersioningOff || b.ignoresCurrent {
 		return nil
 	}
-	err := b.hideOrUncover(ctx, p, mayHide)
-	if err != nil {
-		err = fmt.Errorf("its current version here may differ from the source's: %w", err)
+	if err := b.hideOrUncover(ctx, p, mayHide); err != nil {
+		return fmt.Errorf("its current version here may differ from the source's: %w", err)
 	}
-	return b.check(ctx, remote.Version{Name: p.name}, err)
+	return nil
 }
 
 func (b *bucketImport) hideOrUncover(ctx context.Context, p *namePlan, mayHide bool) error {

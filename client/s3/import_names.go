@@ -359,12 +359,11 @@ func (b *bucketImport) bringName(ctx context.Context, p *namePlan) error {
 	if err != nil && endsImport(ctx, err) {
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxLastSettling)
 		defer cancel()
-		ctx = last
+		_ = b.settleCurrent(last, p) // The import fails for the same cause, and its next run settles the name.
+		return err
 	}
-	if failed := b.settleCurrent(ctx, p); err == nil {
-		return failed
-	}
-	return err
+	failed := b.check(ctx, remote.Version{Name: p.name}, b.settleCurrent(ctx, p))
+	return cmp.Or(err, failed)
 }
 
 func (b *bucketImport) changeVersions(ctx context.Context, p *namePlan) error {
