@@ -130,7 +130,11 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 			return nil, err
 		}
 	}
-	if err := c.WaitReady(ctx); err != nil {
+	err = c.WaitReady(ctx)
+	if err == nil && cfg.Secrets != "" {
+		err = c.makeRecoveryKey(ctx)
+	}
+	if err != nil {
 		c.Stop()
 		return nil, err
 	}

@@ -63,14 +63,21 @@ func (c *Cluster) foundEncrypted(ctx context.Context) error {
 	for _, m := range c.Members()[1:] {
 		m.begin = m.joinFlags(first.Admin)
 	}
-	recoveryKey, err := c.retry(ctx, "cluster", "recovery-key")
-	if err == nil {
-		err = os.WriteFile(c.recoveryFile(), []byte(recoveryKey), 0o600)
-	}
-	if err == nil {
-		c.trust, err = trust.OpenFiles(c.login(), nil)
-	}
+	var err error
+	c.trust, err = trust.OpenFiles(c.login(), nil)
 	return err
+}
+
+// makeRecoveryKey must wait for all blockservers. The key starts a backup, and a node that arrives after the first block
+// joins the layout only by an operator's command.
+func (c *Cluster) makeRecoveryKey(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, StartTimeout)
+	defer cancel()
+	key, err := c.retry(ctx, "cluster", "recovery-key")
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(c.recoveryFile(), []byte(key), 0o600)
 }
 
 // spareJoins is how many servers of a role can be replaced or added.
