@@ -98,8 +98,8 @@ func (r *reader) startServers() s3.OneKey {
 	for i, h := range on {
 		words := strings.Fields(strings.Replace(lines[i], "TOKEN", token, 1))[1:]
 		if words[0] != "server" {
-			printed := strings.Fields(h.Run(words...))
-			token = printed[len(printed)-1]
+			join := server.ParseJoinLine(h.Run(words...))
+			token = join[len(join)-1]
 			continue
 		}
 		h.LaunchRole(words[0], words[1:]...)

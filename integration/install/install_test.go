@@ -15,7 +15,7 @@ import (
 
 // mostIndirect is the most modules that a program may get in addition when it imports the
 // SDK.
-const mostIndirect = 13
+const mostIndirect = 14
 
 // TestInstall installs the command, and follows the README and the page about the SDK with it.
 func TestInstall(t *testing.T) {

@@ -93,10 +93,15 @@ func TestDamageWithoutParity(t *testing.T) {
 	said := w.expect(exitPartial, "problem: plain/large:", w.importLine()...)
 	w.expect(exitPartial, "problem: plain/large:", w.importLine("--verify")...)
 	got := w.observe(w.endpoint)
-	for fact := range w.shown {
+	isNamed := func(fact string) bool {
 		name, _, _ := strings.Cut(fact, ", version ")
+		return strings.Contains(said, "problem: "+name+":") || strings.Contains(said, "problem: "+name+",")
+	}
+	// A marker hides a name whose current version has not arrived.
+	maps.DeleteFunc(got, func(fact, _ string) bool { return isNamed(fact) && strings.Contains(fact, ", version hidden-") })
+	for fact := range w.shown {
 		switch {
-		case !strings.Contains(said, "problem: "+name+":") && !strings.Contains(said, "problem: "+name+","):
+		case !isNamed(fact):
 		case got[fact] == "":
 			delete(w.shown, fact)
 		default:
