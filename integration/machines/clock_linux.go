@@ -23,10 +23,10 @@ type Clock struct {
 }
 
 var (
-	loadSeconds = []byte{0x48, 0x8b, 0x44, 0x24, 0x10}                // MOVQ 16(SP), AX
-	addSeconds  = []byte{0x48, 0x03, 0x44, 0x24, 0x10}                // ADDQ 16(SP), AX
-	loadOffset  = []byte{0x48, 0xb8}                                  // MOVQ $offset, AX
-	systemCall  = []byte{0x48, 0xc7, 0xc0, 0xe4, 0, 0, 0, 0x0f, 0x05} // MOVQ $SYS_clock_gettime, AX; SYSCALL
+	loadSeconds = []byte{0x48, 0x8b, 0x44, 0x24, 0x10}    // MOVQ 16(SP), AX
+	addSeconds  = []byte{0x48, 0x03, 0x44, 0x24, 0x10}    // ADDQ 16(SP), AX
+	loadOffset  = []byte{0x48, 0xb8}                      // MOVQ $offset, AX
+	systemCall  = []byte{0xb8, 0xe4, 0, 0, 0, 0x0f, 0x05} // MOVL $SYS_clock_gettime, AX; SYSCALL
 )
 
 // FindClock finds the clock in a program. The error is errors.ErrUnsupported unless that is for amd64 and has its symbols.
