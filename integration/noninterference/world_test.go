@@ -90,6 +90,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	for _, bucket := range []string{versioned, plain, deleted, reused} {
 		w.targets = append(w.targets, w.plant(bucket))
 	}
+	w.rebindKeys()
 	w.plantHidden()
 	for _, bucket := range []string{deleted, reused} {
 		w.machine.Run("rm", "-r", bucket+"/")
@@ -101,6 +102,21 @@ func newWorld(t *testing.T, seed uint64) *world {
 	w.machine.Run("bucket", "rm", reused)
 	w.machine.Run("bucket", "create", reused, "--owner", neighbour, "--trash", "1d", "--feed", "1d")
 	return w
+}
+
+// rebindKeys makes the rights of the setup's keys apply to the victim's buckets, which were created after them.
+func (w *world) rebindKeys() {
+	for _, k := range w.keys {
+		if k.id == "" || k.kind != plainKey {
+			continue
+		}
+		for _, bucket := range liveBuckets {
+			_, err := w.machine.Try("key", "set", k.id, "--rebind", bucket)
+			if err != nil && !strings.Contains(err.Error(), "nothing to rebind") {
+				w.t.Fatal(err)
+			}
+		}
+	}
 }
 
 func (w *world) must(err error) {
