@@ -378,7 +378,7 @@ func TestCopyNamesObjectsWithoutBlocks(t *testing.T) {
 	tier.Need(t, tier.Full)
 	t.Parallel()
 	b := newStoreBed(t, "a")
-	b.shell("mkdir early; cp -a a/blocks/data/?? early; head -c 300000 /dev/urandom >late")
+	b.shell("mkdir early; cp -a a/blocks/data/?? early; head -c 1000000 /dev/urandom >late") // The journal would restore a smaller one.
 	b.Run("put", "late", "load/late")
 	b.Kill()
 	b.shell("mv a original; cp -a original a; rm -r a/blocks/data/??; mv early/* a/blocks/data")
