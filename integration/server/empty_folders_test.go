@@ -126,6 +126,8 @@ func TestAMistypedFolderDoesNotReplaceAPeer(t *testing.T) {
 	first, last := p.all[0], p.all[2]
 	last.Stop()
 	flags := []string{"--listen", last.Address, "--peers", listAddresses(p.peers...), "--allow-http"}
+	expect(t, last.Refused(append(flags, "strage")...), filepath.Join(last.Dir, "storage"), "check the name of the folder")
+	must(t, os.Mkdir(filepath.Join(last.Dir, "strage"), 0o700))
 	for range 2 {
 		expect(t, last.Refused(append(flags, "strage")...), filepath.Join(last.Dir, "storage"), "--format")
 	}
