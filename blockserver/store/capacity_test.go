@@ -2,8 +2,10 @@ package store_test
 
 import (
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 
+	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
@@ -160,6 +162,38 @@ func TestFoldersOfOneFileSystemShare(t *testing.T) {
 	for _, d := range s.Disks() {
 		if d.Used < 4*100_000 {
 			t.Errorf("%s holds %d of 1,000,000 bytes", d.Path, d.Used)
+		}
+	}
+}
+
+// interruptedFS calls interrupt during the next look at its space.
+type interruptedFS struct {
+	durable.FS
+	interrupt atomic.Pointer[func()]
+}
+
+func (fs *interruptedFS) Space() (durable.Space, error) {
+	if interrupt := fs.interrupt.Swap(nil); interrupt != nil {
+		(*interrupt)()
+	}
+	return fs.FS.Space()
+}
+
+func TestWritesThatChooseOneDiskAtOnceKeepItsWatermark(t *testing.T) {
+	const large, small = 100_000, 90_000
+	for _, ordered := range []bool{false, true} {
+		second := &interruptedFS{FS: crashfs.New(crashfs.Config{Capacity: 1 << 30})}
+		dirs := []store.Dir{
+			{Path: "first", FS: crashfs.New(crashfs.Config{Capacity: 1 << 30}), Capacity: large},
+			{Path: "second", FS: second, Capacity: small},
+		}
+		// Each disk has space for two such blocks, but its watermarks allow only one.
+		f := newFiller(t, store.Config{Dirs: dirs, Marks: store.Marks{High: 80, Low: 70, Reserve: 2}}, 44_000)
+		// By then, the first write has found the first disk empty.
+		second.interrupt.Store(new(func() { f.put(ordered) }))
+		f.put(ordered)
+		if first, second := f.store.Disk(0).Blocks, f.store.Disk(1).Blocks; first != 1 || second != 1 {
+			t.Errorf("ordered %t: the disks have %d and %d blocks", ordered, first, second)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"slices"
 	"sync"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
@@ -199,18 +200,24 @@ func (s *Store) putLocked(ctx context.Context, adm *admission, p encodedBlock, r
 	return s.storeNew(adm, p, v, r.purpose())
 }
 
-// storeNew writes a new file. If the disk fails or begins to drain meanwhile, it uses the next one.
+// storeNew writes a new file. If the disk fails, fills up or begins to drain meanwhile, it uses the next one.
 func (s *Store) storeNew(adm *admission, p encodedBlock, v protocol.Version, why purpose) (*held, error) {
 	size := blockfile.HeaderSize + int64(len(p.index)+len(p.stored))
+	disks := s.disks
 	for {
-		d, err := chooseDisk(s.disks, why, size)
+		d, err := chooseDisk(disks, why, size)
 		if err != nil {
 			return nil, err
 		}
 		held, err := s.storeOnDisk(d, adm, p, v, why)
-		isDiskGone := d.checkUsable() != nil || errors.Is(err, errDraining)
-		if err == nil || !isDiskGone {
-			return held, err
+		switch {
+		case err == nil:
+			return held, nil
+		case d.checkUsable() != nil || errors.Is(err, errDraining):
+		case protocol.KindOf(err) == protocol.Full && len(disks) > 1:
+			disks = slices.DeleteFunc(slices.Clone(disks), func(other *disk) bool { return other == d })
+		default:
+			return nil, err
 		}
 	}
 }
@@ -225,10 +232,8 @@ func (s *Store) storeOnDisk(d *disk, adm *admission, p encodedBlock, v protocol.
 	if err := d.checkNotDraining(); err != nil { // A drain that begins later sees the reservation, and waits.
 		return nil, err
 	}
-	if why == forOrder { // Several writes may have chosen the disk at once, each without counting the others.
-		if err := d.checkRoom(why, 0); err != nil {
-			return nil, err
-		}
+	if err := d.checkRoom(why, 0); err != nil { // Several writes may have chosen the disk at once, each without counting the others.
+		return nil, err
 	}
 	// A small shard in parity format 2 also raises the disk's format, although it has no index, because an older
 	// release would report it as lost.
