@@ -22,6 +22,7 @@ func inCLI(more ...string) []string {
 	return withSDK(append(more,
 		program+"app", program+"setup/apply", program+"setup/bucketsetting", "cmd/ashlar/cli/cmdutil", program+"app/config", program+"app/keyfile",
 		program+"app/bandwidth", program+"app/literal", program+"report/query", program+"report", program+"app/terminal", program+"copy/transfer/...",
+		program+"app/spill", program+"report/s3client",
 	)...)
 }
 
@@ -33,13 +34,13 @@ func inConsole(more ...string) []string {
 var rooms = []room{
 	// The command. Only cli knows all three products, and only main and the manual know cli.
 	// The groups of commands share code only through cmdutil.
-	{"cmd/ashlar/cli/cmdutil", inCLI("metaserver/...", program+"app/spill", program+"copy/export", program+"copy/export/target", program+"server/...", program+"app/spell")},
+	{"cmd/ashlar/cli/cmdutil", inCLI("metaserver/...", program+"copy/export", program+"copy/export/target", program+"server/...", program+"app/spell")},
 	{"cmd/ashlar/cli/serve", inCLI("blockserver/...", "metaserver/...", program+"recovery/backup", program+"console/...", program+"minio/miniomode", program+"minio/movein",
 		program+"report/movestatus", program+"server/...")},
 	{"cmd/ashlar/cli/object", inCLI()},
 	{"cmd/ashlar/cli/bucket", inCLI(program+"setup/bucketsetting/website", program+"copy/estimate", program+"app/spell", program+"copy/export/...", program+"report/foldersize", program+"minio/minioimport", program+"minio/miniomode", program+"minio/movein",
 		program+"copy/replicate", program+"server", program+"server/disks")},
-	{"cmd/ashlar/cli/access", inCLI("metaserver/...", program+"setup/identitysetting", program+"server/...")},
+	{"cmd/ashlar/cli/access", inCLI(program+"recovery/backup", "metaserver/...", program+"setup/identitysetting", program+"server/...")},
 	{"cmd/ashlar/cli/cluster", inCLI(
 		"blockserver/...", "metaserver/...", program+"recovery/backup", program+"recovery/inventory",
 		program+"bench", program+"report/blockmap", program+"recovery/encryptcluster", program+"recovery/drill", program+"recovery/giveup", program+"copy/heal",
@@ -150,6 +151,7 @@ var rooms = []room{
 	{program + "app/config", withSDK(program+"app/spell", program+"app/literal")},
 	{program + "setup/bucketsetting", withSDK(program + "report")},
 	{program + "report/foldersize", withSDK()},
+	{program + "report/s3client", withSDK(program+"app", program+"report")},
 	{program + "app/keyfile", withSDK()},
 	{program + "report/query", withSDK(program + "app")},
 	{program + "app/bandwidth", []string{"protocol"}},

@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/config"
 	"github.com/ashlar/ashlar/internal/text/confignames"
@@ -37,7 +36,7 @@ func Main(cfg app.Config, args []string) int {
 			// A terminal that closes may send SIGHUP twice.
 			signal.Ignore(syscall.SIGHUP)
 			signal.Stop(received)
-			stop(cmdutil.SignalError{Signal: s})
+			stop(app.SignalError{Signal: s})
 		case <-ctx.Done():
 		}
 	}()

@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client/admin"
-	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/cmd/internal/setup/identitysetting"
@@ -47,7 +46,7 @@ func (d *dismissal) run(ctx context.Context, c *admin.Client, x *pb.Identity) (o
 	keys, unknown, err := d.listKeys(ctx, c, x)
 	// The caller may just have ended its own access.
 	if !d.revokes && protocol.KindOf(err) == protocol.Unauthorized {
-		cmdutil.WarnUnlessEmpty(d.a, "any keys that the user has made for others stay valid, and are not listed: "+protocol.AsError(err).Detail)
+		d.a.Screen.Warn("any keys that the user has made for others stay valid, and are not listed: " + protocol.AsError(err).Detail)
 		return out, nil
 	}
 	if err != nil {
@@ -91,7 +90,7 @@ func (d *dismissal) print(user *pb.Identity, keys leftKeys) {
 		d.a.Screen.Notef("revoked key %s", describeLeftKey(key))
 	}
 	if len(keys.ValidKeys) > 0 {
-		cmdutil.WarnUnlessEmpty(d.a, text.SafeName(user.GetName())+" may know the secrets of these keys, which are not revoked:")
+		d.a.Screen.Warn(text.SafeName(user.GetName()) + " may know the secrets of these keys, which are not revoked:")
 		for _, key := range keys.ValidKeys {
 			d.a.Screen.Notef("  %s", describeLeftKey(key))
 		}
@@ -101,7 +100,7 @@ func (d *dismissal) print(user *pb.Identity, keys leftKeys) {
 		}
 		d.a.Screen.Notef("Give those that are still needed a new secret with `ashlar key rotate ID`. %s", next)
 	}
-	cmdutil.PrintWarnings(d.a, identitysetting.WarnOfUnknownMakers(keys.UnknownMakers))
+	d.a.Screen.Warn(identitysetting.WarnOfUnknownMakers(keys.UnknownMakers)...)
 }
 
 func describeLeftKey(key report.Key) string {

@@ -138,14 +138,14 @@ func (k identityCommands) createCommand() *cobra.Command {
 			return protocol.Errorf(protocol.InvalidArgument, "a %s needs its %s; give it with --%s", k.Name(), f.Label, f.Flag())
 		}
 		return withGrants(cmd, k.a, k.ListGrants(values), func(ctx context.Context, c *admin.Client) error {
-			cmdutil.PrintWarnings(k.a, report.WarnOfNewOwner(ctx, c, owner))
+			k.a.Screen.Warn(report.WarnOfNewOwner(ctx, c, owner)...)
 			resp, err := k.Create(ctx, c, owner, args[0], values)
 			if protocol.KindOf(err) == protocol.PreconditionFailed {
 				return app.WithHint(err, fmt.Sprintf("`ashlar %s set` changes one that exists", k.Name()))
 			} else if err != nil {
 				return err
 			}
-			cmdutil.PrintWarnings(k.a, resp.GetWarnings())
+			k.a.Screen.Warn(resp.GetWarnings()...)
 			return k.print(ctx, shownIdentity{Identity: report.IdentityOf(resp.GetIdentity())}, resp.GetIdentity())
 		})
 	})
@@ -230,7 +230,7 @@ func (k identityCommands) printChanges(resp *pb.IdentityPutAnswer, changes []ide
 			k.a.Screen.Printf("%s: %s -> %s\n", text.SafeName(change.Setting), text.SafeName(change.Old), text.SafeName(change.New))
 		}
 	}
-	cmdutil.PrintWarnings(k.a, resp.GetWarnings())
+	k.a.Screen.Warn(resp.GetWarnings()...)
 }
 
 func printIfJSON(a *app.App, document any) error {
@@ -266,7 +266,7 @@ func (k identityCommands) deleteCommand() *cobra.Command {
 			case !k.a.Screen.JSON:
 				k.a.Screen.Notef("deleted %s %s", k.Name(), text.SafeName(x.GetName()))
 			}
-			cmdutil.PrintWarnings(k.a, identitysetting.WarnOfDeletion(x))
+			k.a.Screen.Warn(identitysetting.WarnOfDeletion(x)...)
 			left, err := d.run(ctx, c, x)
 			return cmp.Or(err, printIfJSON(k.a, shownIdentity{Identity: report.IdentityOf(x), leftKeys: left}))
 		})

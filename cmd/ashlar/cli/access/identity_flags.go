@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/config"
 	"github.com/ashlar/ashlar/cmd/internal/setup/apply"
@@ -85,7 +84,7 @@ func (f *identityFlags) parse(a *app.App) (values []identitysetting.Value, err e
 			if err != nil {
 				return nil, protocol.Errorf(protocol.InvalidArgument, "--%s: %s", flag, protocol.AsError(err).Detail)
 			}
-			cmdutil.PrintWarnings(a, v.Warnings)
+			a.Screen.Warn(v.Warnings...)
 			values = append(values, v)
 		}
 	}

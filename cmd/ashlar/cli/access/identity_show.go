@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/report"
+	"github.com/ashlar/ashlar/cmd/internal/report/s3client"
 	"github.com/ashlar/ashlar/cmd/internal/setup/identitysetting"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/internal/text"
@@ -149,7 +150,7 @@ func (k identityCommands) print(ctx context.Context, shown shownIdentity, x *pb.
 		add("last sign-in", dateText(p.SignedInUnixMs))
 	}
 	if shown.Provider != nil && shown.Provider.ClientID != "" {
-		add("redirect URL", cmp.Or(cmdutil.ListGateways(ctx, k.a).FindConsoleURL(k.a.IsBesideServers()), "CONSOLE-URL")+identitysetting.CallbackPath(x))
+		add("redirect URL", cmp.Or(s3client.ListGateways(ctx, k.a).FindConsoleURL(k.a.IsBesideServers()), "CONSOLE-URL")+identitysetting.CallbackPath(x))
 	}
 	for _, v := range shown.Versions {
 		if !shown.BuiltIn {

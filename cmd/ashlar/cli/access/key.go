@@ -19,6 +19,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/app/keyfile"
 	"github.com/ashlar/ashlar/cmd/internal/app/literal"
 	"github.com/ashlar/ashlar/cmd/internal/report"
+	"github.com/ashlar/ashlar/cmd/internal/report/s3client"
 	"github.com/ashlar/ashlar/cmd/internal/setup/apply"
 	"github.com/ashlar/ashlar/cmd/internal/setup/bucketsetting"
 	"github.com/ashlar/ashlar/internal/text"
@@ -72,8 +73,8 @@ func keyCreateCommand(a *app.App) *cobra.Command {
 			}
 			q := &pb.KeyCreateRequest{Name: r.Name, Grants: r.Grants, KeepMs: r.KeepMs, Owner: r.GetOwner(), Policy: r.GetPolicy(), User: r.GetUser()}
 			return withGrants(cmd, a, q.Grants, func(ctx context.Context, c *admin.Client) error {
-				cmdutil.PrintWarnings(a, report.WarnOfNewOwner(ctx, c, q.Owner))
-				return showSecret(a, save, cmdutil.FindS3URL(ctx, a), func() (*pb.KeyInfo, string, error) {
+				a.Screen.Warn(report.WarnOfNewOwner(ctx, c, q.Owner)...)
+				return showSecret(a, save, s3client.FindURL(ctx, a), func() (*pb.KeyInfo, string, error) {
 					resp, err := c.CreateKey(ctx, q)
 					return resp.GetKey(), resp.GetSecret(), err
 				})
@@ -90,7 +91,7 @@ func withGrants(cmd *cobra.Command, a *app.App, grants []*pb.Grant, fn func(cont
 	return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 		err := fn(cmd.Context(), admin.New(c))
 		if err == nil {
-			cmdutil.PrintWarnings(a, report.WarnOfAbsentBuckets(cmd.Context(), c, grants))
+			a.Screen.Warn(report.WarnOfAbsentBuckets(cmd.Context(), c, grants)...)
 		}
 		return err
 	})
@@ -149,7 +150,7 @@ func (r *keyRights) parse(a *app.App, cmd *cobra.Command) (q *pb.KeyImportReques
 		}
 		q.Grants = append(q.Grants, g)
 	}
-	cmdutil.PrintWarnings(a, literal.WarnOfGrants(r.allow...))
+	a.Screen.Warn(literal.WarnOfGrants(r.allow...)...)
 	if r.owner != "" || config.IsGiven(cmd, "owner") {
 		q.Owner = new(string)
 		if *q.Owner, err = bucketsetting.ParseOwner(r.owner); err != nil {

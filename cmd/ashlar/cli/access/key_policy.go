@@ -37,7 +37,7 @@ func readKeyPolicy(a *app.App, files policyFiles) (string, error) {
 		err = policy.Check()
 	}
 	if err == nil {
-		cmdutil.PrintWarnings(a, apply.WarnOfKeyPolicy(policy))
+		a.Screen.Warn(apply.WarnOfKeyPolicy(policy)...)
 	}
 	return string(text), err
 }

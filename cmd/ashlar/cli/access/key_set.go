@@ -6,7 +6,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client/admin"
-	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/config"
 	"github.com/ashlar/ashlar/cmd/internal/report"
@@ -55,14 +54,14 @@ func keySetCommand(a *app.App) *cobra.Command {
 					}
 					return printKey(a, report.KeyOf(key, ""))
 				}
-				cmdutil.PrintWarnings(a, report.WarnOfNewOwner(ctx, c, q.GetOwner()))
+				a.Screen.Warn(report.WarnOfNewOwner(ctx, c, q.GetOwner())...)
 				resp, err := c.ImportKey(ctx, q)
 				if err != nil {
 					return err
 				}
 				noteDroppedGrants(a, resp)
 				if report.LiftsLimit(resp) {
-					cmdutil.PrintWarnings(a, []string{report.LiftedLimit})
+					a.Screen.Warn(report.LiftedLimit)
 				}
 				return printKey(a, report.KeyOf(resp.GetKey(), ""))
 			})

@@ -66,7 +66,7 @@ func parseLimitFlags(a *app.App, cmd *cobra.Command, ref *pb.IdentityRef) (map[*
 		if err != nil {
 			return nil, protocol.Errorf(protocol.InvalidArgument, "--%s must be %w", f.Name, err)
 		}
-		cmdutil.PrintWarnings(a, f.Warn(input))
+		a.Screen.Warn(f.Warn(input)...)
 		values[f] = n
 	}
 	if len(values) == 0 {

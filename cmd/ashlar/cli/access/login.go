@@ -12,6 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/app/spill"
 	"github.com/ashlar/ashlar/cmd/internal/server/peers"
 	"github.com/ashlar/ashlar/cmd/internal/server/ports"
 	"github.com/ashlar/ashlar/internal/security/atrest"
@@ -150,7 +151,7 @@ func loginWithFolder(ctx context.Context, a *app.App, addr, role, dir string, ke
 	if err != nil {
 		return nil, err
 	}
-	tmp, err := os.MkdirTemp(cmdutil.DefaultScratch(), "ashlar-login-*")
+	tmp, err := os.MkdirTemp(spill.DefaultParent(), "ashlar-login-*")
 	if err != nil {
 		return nil, protocol.Errorf(protocol.Disk, "%w", err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/recovery/backup"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -58,7 +59,7 @@ func replaceAuthorityCommand(a *app.App) *cobra.Command {
 				if logInAgain {
 					return nil // creating the new recovery key triggers the backup
 				}
-				return cmdutil.BackUpAfterChange(cmd.Context(), a, c)
+				return backup.AwaitAfterChange(cmd.Context(), c, a.Screen.Notef)
 			})
 		},
 	}

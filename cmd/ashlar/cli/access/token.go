@@ -52,7 +52,7 @@ func tokenCreateCommand(a *app.App) *cobra.Command {
 			if forMachine {
 				q.Role = trust.Admin.String()
 			}
-			return cmdutil.WithLeader(cmd.Context(), a, func(ctx context.Context, c *admin.Client, addr string) error {
+			return a.WithLeader(cmd.Context(), func(ctx context.Context, c *admin.Client, addr string) error {
 				hello, err := c.Hello(ctx, addr)
 				if err != nil {
 					return err
@@ -93,7 +93,7 @@ func tokenListCommand(a *app.App) *cobra.Command {
 		Long:    "list shows the join tokens that were created, without their secrets.",
 		Example: "  ashlar token list",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cmdutil.WithLeader(cmd.Context(), a, func(ctx context.Context, c *admin.Client, addr string) error {
+			return a.WithLeader(cmd.Context(), func(ctx context.Context, c *admin.Client, addr string) error {
 				t, err := c.ListTokens(ctx, addr)
 				if err != nil {
 					return err
@@ -119,7 +119,7 @@ func tokenRevokeCommand(a *app.App) *cobra.Command {
 			"revokes those of a blockserver.",
 		Example: "  ashlar token revoke 0123456789abcdef",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return cmdutil.WithLeader(cmd.Context(), a, func(ctx context.Context, c *admin.Client, addr string) error {
+			return a.WithLeader(cmd.Context(), func(ctx context.Context, c *admin.Client, addr string) error {
 				if err := c.RevokeToken(ctx, addr, args[0]); err != nil {
 					return err
 				}

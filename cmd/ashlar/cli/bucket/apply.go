@@ -111,7 +111,7 @@ func printApplied(a *app.App, out applied, succeeded bool) error {
 	for _, change := range out.Changes {
 		a.Screen.Printf("%s\n", change)
 	}
-	cmdutil.PrintWarnings(a, out.Warnings)
+	a.Screen.Warn(out.Warnings...)
 	switch {
 	case !succeeded:
 	case len(out.Changes) == 0:

@@ -58,7 +58,7 @@ func bucketCreateCommand(a *app.App) *cobra.Command {
 					return err
 				}
 				if b.Code == 0 && b.Redundancy == 0 && change.Code == nil {
-					cmdutil.WarnUnlessEmpty(a, report.WarnOfNewBuckets(cmd.Context(), c))
+					a.Screen.Warn(report.WarnOfNewBuckets(cmd.Context(), c))
 				}
 				return printChangedBucket(cmd.Context(), a, c, b, change)
 			})
@@ -183,8 +183,8 @@ func bucketShowCommand(a *app.App) *cobra.Command {
 						return err
 					}
 				}
-				cmdutil.WarnUnlessEmpty(a, report.WarnOfImplicitBucket(cmd.Context(), c, b))
-				cmdutil.WarnUnlessEmpty(a, report.WarnOfUnserved(cmd.Context(), c, b.Name))
+				a.Screen.Warn(report.WarnOfImplicitBucket(cmd.Context(), c, b))
+				a.Screen.Warn(report.WarnOfUnserved(cmd.Context(), c, b.Name))
 				used, err := c.Usage(cmd.Context(), b.Name)
 				if err != nil {
 					return err
@@ -228,10 +228,10 @@ func printChangedBucket(ctx context.Context, a *app.App, c *client.Client, b cli
 	b.Settings = &given
 	err := printBucket(ctx, a, c, b, nil)
 	if change.Settings != nil || change.WebsiteSnapshot != nil {
-		cmdutil.PrintWarnings(a, report.WarnOfPublic(ctx, c, b.Name))
+		a.Screen.Warn(report.WarnOfPublic(ctx, c, b.Name)...)
 	}
 	if change.Versioning == client.VersioningEnabled || change.ObjectLock || change.TrashKeep != nil {
-		cmdutil.PrintWarnings(a, apply.ReadRuleWarnings(ctx, c, b.Name))
+		a.Screen.Warn(apply.ReadRuleWarnings(ctx, c, b.Name)...)
 	}
 	if change.Code != nil || change.AutoCode || change.CodeWrites != nil || change.Redundancy != nil {
 		cmdutil.NoteChangedCode(ctx, a, c, b)
@@ -241,7 +241,7 @@ func printChangedBucket(ctx context.Context, a *app.App, c *client.Client, b cli
 
 // printBucket prints the settings of a bucket, and its usage unless that is nil.
 func printBucket(ctx context.Context, a *app.App, c *client.Client, b client.Bucket, used *client.Usage) error {
-	cmdutil.WarnUnlessEmpty(a, report.WarnOfFewNodes(ctx, c, b.Redundancy))
+	a.Screen.Warn(report.WarnOfFewNodes(ctx, c, b.Redundancy))
 	notifications, _ := b.Setting(pb.SettingKind_SETTING_KIND_NOTIFICATIONS)
 	rules, err := notifications.NotificationRules()
 	if err != nil {

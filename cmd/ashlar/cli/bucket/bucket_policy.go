@@ -26,7 +26,7 @@ func warnOfBucketPolicy(a *app.App, bucket string, change client.BucketChange) {
 	if change.Settings != nil {
 		for _, s := range *change.Settings {
 			if s.Kind == pb.SettingKind_SETTING_KIND_POLICY {
-				cmdutil.PrintWarnings(a, apply.WarnOfBucketPolicy(string(s.Value), bucket))
+				a.Screen.Warn(apply.WarnOfBucketPolicy(string(s.Value), bucket)...)
 			}
 		}
 	}

@@ -81,7 +81,7 @@ func lifecycleSetCommand(a *app.App) *cobra.Command {
 }
 
 func readRulesFile(a *app.App, path string) (rules lifecycle.Config, err error) {
-	defer func() { cmdutil.PrintWarnings(a, apply.WarnOfLifecycle(rules)) }()
+	defer func() { a.Screen.Warn(apply.WarnOfLifecycle(rules)...) }()
 	if path == "-" {
 		return apply.ReadLifecycle("standard input", a.In)
 	}
@@ -98,7 +98,7 @@ func noteEffects(ctx context.Context, a *app.App, c *client.Client, bucket strin
 	if err != nil {
 		return
 	}
-	cmdutil.PrintWarnings(a, apply.WarnOfRules(b, rules))
+	a.Screen.Warn(apply.WarnOfRules(b, rules)...)
 	if b.TrashKeep == 0 && apply.DeletesData(b, rules) {
 		a.Screen.Notef("%s has no trash, so what the rules delete is gone permanently; `ashlar bucket set %[1]s --trash 7d` gives you time to undo a wrong rule", bucket)
 	}
@@ -139,7 +139,7 @@ func lifecycleShowCommand(a *app.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				cmdutil.PrintWarnings(a, apply.ReadRuleWarnings(cmd.Context(), c, cmdutil.BucketArgument(args)))
+				a.Screen.Warn(apply.ReadRuleWarnings(cmd.Context(), c, cmdutil.BucketArgument(args))...)
 				return printRules(a, rules)
 			})
 		},

@@ -112,7 +112,7 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 	isRunning := job == nil && err == nil
 	if isRunning || job != nil && (job.Objects > 0 || isDeleted) {
 		restored := query.Restored{Bucket: o.Bucket, Prefix: o.Below(), HasVersions: isDeleted}
-		cmdutil.PrintWarnings(a, query.WarnOfExpiry(ctx, c, restored))
+		a.Screen.Warn(query.WarnOfExpiry(ctx, c, restored)...)
 	}
 	if job == nil {
 		return err
@@ -221,7 +221,7 @@ func listSteps(ctx context.Context, a *app.App, c *client.Client, plan *query.Re
 		return printStep(a, s)
 	})
 	clearCount()
-	cmdutil.PrintWarnings(a, plan.Warnings)
+	a.Screen.Warn(plan.Warnings...)
 	return err
 }
 
@@ -244,7 +244,7 @@ func stepText(s query.Step) string {
 // explainRefusal returns the error of a dry run whose job would not start.
 func explainRefusal(a *app.App, refusal error) error {
 	if errors.Is(refusal, client.ErrUnauthorized) { // A key that may only read can prepare a restore for someone else.
-		cmdutil.PrintWarnings(a, []string{"this key may not run the restore: " + protocol.AsError(refusal).Detail})
+		a.Screen.Warn("this key may not run the restore: " + protocol.AsError(refusal).Detail)
 		return nil
 	}
 	return refusal

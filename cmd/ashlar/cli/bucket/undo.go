@@ -98,7 +98,7 @@ func (u *undoRun) run(ctx context.Context) error {
 			return err
 		}
 	}
-	cmdutil.PrintWarnings(u.app, query.WarnOfPurges(out.UndoJob, out.Bucket))
+	u.app.Screen.Warn(query.WarnOfPurges(out.UndoJob, out.Bucket)...)
 	if err := u.printResult(out, since); err != nil {
 		return err
 	}
@@ -167,7 +167,7 @@ func (u *undoRun) runJob(ctx context.Context, since client.Version, out *report.
 	}
 	cmdutil.NoteLeftOut(u.app, carry.Restore, out.LeftOut)
 	if job.Objects > 0 {
-		cmdutil.PrintWarnings(u.app, query.WarnOfExpiry(ctx, u.client, query.Restored{Bucket: out.Bucket, Prefix: out.Prefix}))
+		u.app.Screen.Warn(query.WarnOfExpiry(ctx, u.client, query.Restored{Bucket: out.Bucket, Prefix: out.Prefix})...)
 	}
 	if job.State == "done" {
 		return nil

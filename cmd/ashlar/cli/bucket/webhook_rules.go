@@ -33,7 +33,7 @@ func webhookSubscribeCommand(a *app.App) *cobra.Command {
 				return err
 			}
 			rule.Webhook, rule.Prefix = args[0], o.Key
-			cmdutil.PrintWarnings(a, apply.WarnOfNotifications([]client.NotificationRule{rule}))
+			a.Screen.Warn(apply.WarnOfNotifications([]client.NotificationRule{rule})...)
 			var replaced []string
 			err = changeNotifications(cmd, a, o.Bucket, func(rules []client.NotificationRule) ([]client.NotificationRule, error) {
 				at := slices.IndexFunc(rules, func(r client.NotificationRule) bool {

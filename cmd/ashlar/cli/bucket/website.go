@@ -123,7 +123,7 @@ func findWebsite(ctx context.Context, c *client.Client, bucket string) (address,
 
 func printSwitch(ctx context.Context, a *app.App, c *client.Client, b client.Bucket) error {
 	address, warning := findWebsite(ctx, c, b.Name)
-	cmdutil.WarnUnlessEmpty(a, warning)
+	a.Screen.Warn(warning)
 	if a.Screen.JSON {
 		return a.Screen.PrintJSONLine(switchedWebsite{b.Name, b.WebsiteSnapshot, address})
 	}

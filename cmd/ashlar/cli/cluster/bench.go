@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/terminal"
 	"github.com/ashlar/ashlar/cmd/internal/bench"
+	"github.com/ashlar/ashlar/cmd/internal/report/s3client"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -64,8 +64,8 @@ func BenchCommand(a *app.App) *cobra.Command {
 			o.Endpoints, o.TLS = a.Endpoints, a.TLS
 			if o.S3.URL == "" {
 				o.Key, err = a.Key()
-			} else if o.S3.Key, o.S3.Token, err = cmdutil.FindS3Key(a); err == nil {
-				o.S3.TLS, err = cmdutil.ReadCABundle(a)
+			} else if o.S3.Key, o.S3.Token, err = s3client.FindKey(a); err == nil {
+				o.S3.TLS, err = s3client.ReadCABundle(a)
 			}
 			if err != nil {
 				return err

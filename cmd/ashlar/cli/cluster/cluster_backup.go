@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/terminal"
+	"github.com/ashlar/ashlar/cmd/internal/recovery/backup"
 	"github.com/ashlar/ashlar/internal/disk/durablefile"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
@@ -69,7 +69,7 @@ func backUpIntoBlocks(ctx context.Context, a *app.App) error {
 		return err
 	}
 	defer c.Close()
-	version, err := cmdutil.AwaitBackup(ctx, c)
+	version, err := backup.Await(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func writeBackup(ctx context.Context, a *app.App, named, path string, plain bool
 	if err := checkBackupPlace(a, path); err != nil {
 		return err
 	}
-	c, addr, err := cmdutil.ConnectLeader(ctx, a, named)
+	c, addr, err := a.ConnectLeader(ctx, named)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/recovery/backup"
 	"github.com/ashlar/ashlar/cmd/internal/recovery/encryptcluster"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
@@ -43,7 +44,7 @@ func clusterEncryptCommand(a *app.App) *cobra.Command {
 					a.Screen.Notef("drains that have begun continue; `ashlar cluster encrypt` goes on from there")
 				}
 				if ctx.Err() == nil && (err == nil || len(leftovers) > 0) {
-					if failed := cmdutil.BackUpAfterChange(ctx, a, d.client); failed != nil {
+					if failed := backup.AwaitAfterChange(ctx, d.client, a.Screen.Notef); failed != nil {
 						for _, l := range leftovers { // a later run cannot name all of them
 							a.Screen.Notef("an unencrypted server has left; erase its disks after a backup has succeeded: %s %s",
 								l.Address, text.SafeName(strings.Join(l.Folders, " ")))

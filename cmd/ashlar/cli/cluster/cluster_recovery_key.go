@@ -10,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/recovery/backup"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"
@@ -32,7 +33,7 @@ func clusterRecoveryKeyCommand(a *app.App) *cobra.Command {
 			"open them. So make a new backup file then, and delete the old ones if the key was stolen.",
 		Example: "  ashlar cluster recovery-key",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cmdutil.WithLeader(cmd.Context(), a, func(ctx context.Context, c *admin.Client, addr string) error {
+			return a.WithLeader(cmd.Context(), func(ctx context.Context, c *admin.Client, addr string) error {
 				key, err := sealed.NewKey()
 				if err != nil {
 					return err
@@ -50,7 +51,7 @@ func clusterRecoveryKeyCommand(a *app.App) *cobra.Command {
 					return err
 				}
 				err = cmdutil.WithClient(cmd, a, func(c *client.Client) error {
-					if err := cmdutil.BackUpAfterChange(ctx, a, c); err != nil {
+					if err := backup.AwaitAfterChange(ctx, c, a.Screen.Notef); err != nil {
 						return err
 					}
 					return awaitRecoverySlots(ctx, a, c, key.Name())
@@ -95,7 +96,7 @@ func awaitRecoverySlots(ctx context.Context, a *app.App, c *client.Client, name 
 		case !said:
 			a.Screen.Notef("waiting until the key opens all encrypted folders")
 		}
-		if !sleep.For(ctx, cmdutil.BackupPoll) {
+		if !sleep.For(ctx, backup.Poll) {
 			return ctx.Err()
 		}
 	}

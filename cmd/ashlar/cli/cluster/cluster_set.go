@@ -67,8 +67,8 @@ func clusterSetCommand(a *app.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				cmdutil.WarnUnlessEmpty(a, report.WarnOfFewNodes(ctx, c, int(resp.GetAfter().GetRedundancy())))
-				cmdutil.WarnUnlessEmpty(a, report.WarnOfNewBuckets(ctx, c))
+				a.Screen.Warn(report.WarnOfFewNodes(ctx, c, int(resp.GetAfter().GetRedundancy())))
+				a.Screen.Warn(report.WarnOfNewBuckets(ctx, c))
 				return printRedundancy(a, resp)
 			})
 		},

@@ -70,7 +70,7 @@ func clusterStartGenerationCommand(a *app.App) *cobra.Command {
 }
 
 func startGeneration(ctx context.Context, a *app.App, named string, q admin.StartGeneration) error {
-	c, addr, err := cmdutil.ConnectLeader(ctx, a, named)
+	c, addr, err := a.ConnectLeader(ctx, named)
 	if err != nil {
 		return err
 	}

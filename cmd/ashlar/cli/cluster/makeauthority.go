@@ -5,7 +5,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 )
@@ -18,7 +17,7 @@ func clusterMakeAuthorityCommand(a *app.App) *cobra.Command {
 			"The page \"Run a cluster on several machines\" has the steps that follow.",
 		Example: "  ashlar cluster make-authority",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cmdutil.WithLeader(cmd.Context(), a, func(ctx context.Context, c *admin.Client, addr string) error {
+			return a.WithLeader(cmd.Context(), func(ctx context.Context, c *admin.Client, addr string) error {
 				if err := c.MakeAuthority(ctx, addr); err != nil {
 					return err
 				}

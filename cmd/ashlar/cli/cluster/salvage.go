@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/app/spill"
 	"github.com/ashlar/ashlar/cmd/internal/recovery/inventory"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -78,7 +79,7 @@ func withGaps(
 	}
 	defer closeNodes(nodes)
 	sources := slices.Collect(maps.Values(nodes))
-	gaps := inventory.NewGaps(cmdutil.DefaultScratch(), sources)
+	gaps := inventory.NewGaps(spill.DefaultParent(), sources)
 	defer func() { err = cmp.Or(err, gaps.Close()) }()
 	for b, err := range inventory.Compare(ctx, recordsOf(c), sources) {
 		if err != nil {

@@ -80,7 +80,7 @@ func awaitLeader(ctx context.Context, c *client.Client) error {
 	defer cancel()
 	_, err := c.Status(waiting)
 	if err != nil && waiting.Err() != nil && ctx.Err() == nil {
-		return cmdutil.NoLeaderWithin(leaderWait)
+		return app.NoLeaderWithin(leaderWait)
 	}
 	return err
 }

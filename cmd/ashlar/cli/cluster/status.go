@@ -153,7 +153,7 @@ func printDiagnosedStatus(ctx context.Context, a *app.App) error {
 	s := r.Value
 	s.Found = report.FindingsOf(doctor.MergeFindings(a, d, s.Found))
 	s.MinIOMove = d.Move
-	failure := cmp.Or(r.Err, cmdutil.NoLeaderWithin(leaderWait))
+	failure := cmp.Or(r.Err, app.NoLeaderWithin(leaderWait))
 	lacksCause := len(d.Causes) == 0 || advice.LeaderUnreachable.Is(d.Causes[0])
 	switch {
 	case r.IsCurrent && a.Screen.JSON:

@@ -184,7 +184,7 @@ func recordsOf(c *client.Client) inventory.Records {
 
 // checkMetadata has the leader recount its rows, and check their invariants.
 func checkMetadata(ctx context.Context, a *app.App, progress *terminal.Status, out *verifyResult) error {
-	leader, addr, err := cmdutil.ConnectLeader(ctx, a, "")
+	leader, addr, err := a.ConnectLeader(ctx, "")
 	if err != nil {
 		return err
 	}

@@ -53,11 +53,11 @@ func (j *CopyJob) Run(
 	}
 	j.Name = protocol.PrefixJobID(kind, j.ID)
 	doing := j.Verb.Doing + " " + text.SafeName(source.Bucket+"/"+source.Below())
-	if noWait && !isInterrupted(ctx) {
+	if noWait && !app.IsInterrupted(ctx) {
 		return nil, PrintBackgroundJob(j.App, doing, j.Name)
 	}
 	job, err := j.Wait(ctx, doing)
-	if err != nil && isInterrupted(ctx) {
+	if err != nil && app.IsInterrupted(ctx) {
 		job, err = j.cancel(lasting)
 	}
 	if err != nil {

@@ -39,7 +39,7 @@ func WarnOfKeysNamed(ctx context.Context, a *app.App, c *admin.Client, id string
 	if isRevocation && len(named) == 1 {
 		warning += ". If you repeat this command, it revokes that key too"
 	}
-	WarnUnlessEmpty(a, warning)
+	a.Screen.Warn(warning)
 }
 
 // ResolveKeyName is FindKeyID for flags that also take the id of a key that does not exist, or that the caller may not

@@ -8,13 +8,6 @@ import (
 	"github.com/ashlar/ashlar/internal/text"
 )
 
-// WarnUnlessEmpty prints warning to standard error, unless it is empty.
-func WarnUnlessEmpty(a *app.App, warning string) {
-	if warning != "" {
-		a.Screen.Notef("ashlar: warning: %s", warning)
-	}
-}
-
 // PrintPolicy prints a policy document without sanitizing it. That is safe because valid JSON cannot contain raw
 // terminal escape codes.
 func PrintPolicy(a *app.App, policy string) {
@@ -28,13 +21,6 @@ func PrintBackgroundJob(a *app.App, doing, id string) error {
 	}
 	a.Screen.Printf("%s in the background: %s\n", doing, id)
 	return nil
-}
-
-// PrintWarnings prints each warning to standard error.
-func PrintWarnings(a *app.App, warnings []string) {
-	for _, warning := range warnings {
-		a.Screen.Notef("ashlar: warning: %s", warning)
-	}
 }
 
 // NoteDropped names the items of a replaced list that the new list lacks.

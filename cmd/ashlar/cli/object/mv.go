@@ -107,6 +107,6 @@ func (f *withinFlags) run(ctx context.Context, a *app.App, from, to string) erro
 func warnOfExpiry(ctx context.Context, a *app.App, c *client.Client, copied query.Restored) {
 	// A key that may copy need not be allowed to read the rules, and a dry run creates no bucket.
 	if warnings, err := query.ListExpiry(ctx, c, copied); err == nil {
-		cmdutil.PrintWarnings(a, warnings)
+		a.Screen.Warn(warnings...)
 	}
 }

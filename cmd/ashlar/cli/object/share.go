@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/location"
+	"github.com/ashlar/ashlar/cmd/internal/report/s3client"
 	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -41,7 +41,7 @@ func ShareCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			gateway, trusting, err := cmdutil.FindGateway(cmd.Context(), a, gateway)
+			gateway, trusting, err := s3client.FindGateway(cmd.Context(), a, gateway)
 			if err != nil {
 				return err
 			}
@@ -49,7 +49,7 @@ func ShareCommand(a *app.App) *cobra.Command {
 				return protocol.Errorf(protocol.InvalidArgument,
 					"the cluster knows no S3 gateway that this machine reaches; name one with --gateway or AWS_ENDPOINT_URL, such as https://HOST:7480")
 			}
-			key, token, err := cmdutil.FindS3Key(a)
+			key, token, err := s3client.FindKey(a)
 			if err != nil {
 				return err
 			}

@@ -93,7 +93,7 @@ func tagSetCommand(a *app.App) *cobra.Command {
 				return err
 			}
 			for _, pair := range args[1:] {
-				cmdutil.PrintWarnings(a, literal.WarnOfPair(pair))
+				a.Screen.Warn(literal.WarnOfPair(pair)...)
 			}
 			return changeTags(cmd, a, args[0], client.AttributeChange{ReplaceTags: replace, Tags: tags})
 		},

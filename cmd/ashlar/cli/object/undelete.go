@@ -58,7 +58,7 @@ func UndeleteCommand(a *app.App) *cobra.Command {
 					return explainNoTrash(cmd.Context(), c, o.Bucket, err)
 				}
 				restored := query.Restored{Bucket: o.Bucket, Prefix: o.Key, IsObject: true, HasVersions: f.versionID != "" && done.VersionID == f.versionID}
-				cmdutil.PrintWarnings(a, query.WarnOfExpiry(cmd.Context(), c, restored))
+				a.Screen.Warn(query.WarnOfExpiry(cmd.Context(), c, restored)...)
 				return printUndeleted(a, o, done)
 			})
 		},

@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/console/overview"
 	"github.com/ashlar/ashlar/cmd/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/internal/report"
+	"github.com/ashlar/ashlar/cmd/internal/report/s3client"
 	"github.com/ashlar/ashlar/cmd/internal/server"
 	"github.com/ashlar/ashlar/cmd/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/internal/server/ports"
@@ -158,7 +159,7 @@ func (f *consoleFlags) connect(ctx context.Context, a *app.App) (cfg web.Config,
 	if cfg.Client, err = a.OpenClient(ctx); err != nil {
 		return cfg, err
 	}
-	if cfg.S3.Endpoint, cfg.S3.HTTP, err = cmdutil.FindGateway(ctx, a, f.gateway); err != nil {
+	if cfg.S3.Endpoint, cfg.S3.HTTP, err = s3client.FindGateway(ctx, a, f.gateway); err != nil {
 		cfg.Client.Close()
 		return cfg, err
 	}

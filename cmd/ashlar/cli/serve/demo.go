@@ -14,8 +14,8 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/app/spill"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/localfs"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/location"
@@ -65,7 +65,7 @@ func runDemo(ctx context.Context, a *app.App, from string) error {
 	if err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp(cmdutil.DefaultScratch(), "ashlar-demo-")
+	dir, err := os.MkdirTemp(spill.DefaultParent(), "ashlar-demo-")
 	if err != nil {
 		return err
 	}

@@ -97,3 +97,18 @@ func isAbandoned(folder string) bool {
 	content, err := io.ReadAll(io.LimitReader(file, info.Size()))
 	return err == nil && string(content) == name
 }
+
+// DefaultParent returns TMPDIR, or else the first writable one of the usual folders for temporary files. /tmp is often
+// in memory, so it is not the first. /dev/shm is small, but writable also in a container with a read-only root.
+func DefaultParent() string {
+	if os.Getenv("TMPDIR") != "" {
+		return os.TempDir()
+	}
+	cache, _ := os.UserCacheDir() // A service may have none.
+	for _, folder := range []string{"/var/tmp", os.TempDir(), cache, "/dev/shm"} {
+		if folder != "" && CheckParent(folder) == nil {
+			return folder
+		}
+	}
+	return os.TempDir()
+}

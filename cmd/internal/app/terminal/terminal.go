@@ -130,6 +130,15 @@ func (s *Screen) Notef(format string, args ...any) {
 	fmt.Fprintln(s.Err, escape(text, "\n"))
 }
 
+// Warn prints each warning that is not empty, as Notef does.
+func (s *Screen) Warn(warnings ...string) {
+	for _, warning := range warnings {
+		if warning != "" {
+			s.Notef("ashlar: warning: %s", warning)
+		}
+	}
+}
+
 // formatNote is Sprintf, but it quotes the paths of system errors. A message may have several lines, so a line
 // break in the name of a file would look like the start of another message.
 func formatNote(format string, args []any) string {

@@ -1,4 +1,6 @@
-package cmdutil
+// Package s3client finds what a command needs to act as an S3 client of its own cluster: the URL of a gateway, the CAs
+// to trust, and an access key. The variables of the AWS CLI take precedence over what the cluster reports.
+package s3client
 
 import (
 	"cmp"
@@ -27,22 +29,21 @@ func ListGateways(ctx context.Context, a *app.App) report.Gateways {
 	return report.ListGateways(ctx, c)
 }
 
-// FindS3URL returns the URL at which this machine reaches a gateway of the cluster, or "".
-func FindS3URL(ctx context.Context, a *app.App) string {
+// FindURL returns the URL at which this machine reaches a gateway of the cluster, or "".
+func FindURL(ctx context.Context, a *app.App) string {
 	return ListGateways(ctx, a).FindS3URL(a.IsBesideServers())
 }
 
 // FindGateway returns the URL of S3 and a client for it. The URL is given, or in AWS_ENDPOINT_URL, or what the cluster
 // reports, or else "". For a URL from the cluster, the client also trusts the cluster's CA.
 func FindGateway(ctx context.Context, a *app.App, given string) (string, *http.Client, error) {
-	fromEnv, _ := a.Env("AWS_ENDPOINT_URL")
-	if named := cmp.Or(given, fromEnv); named != "" {
-		web, err := OpenS3HTTP(a)
-		return named, web, err
-	}
 	trusting, err := ReadCABundle(a)
 	if err != nil {
 		return "", nil, err
+	}
+	fromEnv, _ := a.Env("AWS_ENDPOINT_URL")
+	if named := cmp.Or(given, fromEnv); named != "" {
+		return named, newTrustingClient(trusting), nil
 	}
 	login, err := a.Trust()
 	if err != nil {
@@ -57,20 +58,13 @@ func FindGateway(ctx context.Context, a *app.App, given string) (string, *http.C
 			trusting.RootCAs.AddCert(root)
 		}
 	}
-	return FindS3URL(ctx, a), newTrustingClient(trusting), nil
-}
-
-// OpenS3HTTP returns a client that trusts the CAs in the file AWS_CA_BUNDLE, as aws does, or those of this
-// machine.
-func OpenS3HTTP(a *app.App) (*http.Client, error) {
-	trusting, err := ReadCABundle(a)
-	if trusting == nil {
-		return http.DefaultClient, err
-	}
-	return newTrustingClient(trusting), nil
+	return FindURL(ctx, a), newTrustingClient(trusting), nil
 }
 
 func newTrustingClient(trusting *tls.Config) *http.Client {
+	if trusting == nil {
+		return http.DefaultClient
+	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig = trusting
 	return &http.Client{Transport: transport}
@@ -95,8 +89,8 @@ func ReadCABundle(a *app.App) (*tls.Config, error) {
 	return &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, nil
 }
 
-// FindS3Key returns the key that this user has for S3, and its session token if it is temporary.
-func FindS3Key(a *app.App) (s3.OneKey, string, error) {
+// FindKey returns the key that this user has for S3, and its session token if it is temporary.
+func FindKey(a *app.App) (s3.OneKey, string, error) {
 	key, err := a.Key()
 	if err != nil {
 		return s3.OneKey{}, "", err

@@ -1,4 +1,4 @@
-package cmdutil
+package app
 
 import (
 	"context"
@@ -15,7 +15,7 @@ func (e SignalError) Error() string { return e.Signal.String() + " signal receiv
 // Unwrap returns context.Canceled.
 func (e SignalError) Unwrap() error { return context.Canceled }
 
-// isInterrupted reports whether the user has pressed Ctrl-C.
-func isInterrupted(ctx context.Context) bool {
+// IsInterrupted reports whether the user has pressed Ctrl-C.
+func IsInterrupted(ctx context.Context) bool {
 	return errors.Is(context.Cause(ctx), SignalError{os.Interrupt})
 }

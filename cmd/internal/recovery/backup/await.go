@@ -1,4 +1,4 @@
-package cmdutil
+package backup
 
 import (
 	"context"
@@ -6,18 +6,17 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
-	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// BackupPoll is how often the leader is asked whether its backup is complete.
-const BackupPoll = 200 * time.Millisecond
+// Poll is how often the leader is asked whether its backup is complete.
+const Poll = 200 * time.Millisecond
 
-// AwaitBackup makes the leader back up the current metadata into the cluster's blocks.
-func AwaitBackup(ctx context.Context, c *client.Client) (protocol.Version, error) {
+// Await makes the leader back up the current metadata into the cluster's blocks.
+func Await(ctx context.Context, c *client.Client) (protocol.Version, error) {
 	for q := (&pb.WorkBackupRequest{}); ; {
 		resp, err := admin.New(c).Backup(ctx, q)
 		if err != nil || resp.Backup != nil {
@@ -27,39 +26,39 @@ func AwaitBackup(ctx context.Context, c *client.Client) (protocol.Version, error
 			return protocol.Version{}, protocol.Errorf(protocol.Unavailable,
 				"the leader could not back up the metadata: %s; run `ashlar doctor`, then `ashlar cluster backup --into-blocks`", resp.Failure)
 		}
-		if q.Asked = resp.Asked; !sleep.For(ctx, BackupPoll) {
+		if q.Asked = resp.Asked; !sleep.For(ctx, Poll) {
 			return protocol.Version{}, ctx.Err()
 		}
 	}
 }
 
-// backupTries bounds the attempts of BackUpAfterChange, and backupRetry is the pause between them. Servers may still be
+// backupTries bounds the attempts of AwaitAfterChange, and backupRetry is the pause between them. Servers may still be
 // adapting to the change.
 const (
 	backupTries = 3
 	backupRetry = 2 * time.Second
 )
 
-// BackUpAfterChange waits for a fresh metadata backup, which is needed after disks or keys have changed. If the cluster
-// makes no backups, it only prints a warning.
-func BackUpAfterChange(ctx context.Context, a *app.App, c *client.Client) error {
+// AwaitAfterChange waits for a fresh metadata backup, which is needed after disks or keys have changed. If the cluster
+// makes no backups, it only says so through notef.
+func AwaitAfterChange(ctx context.Context, c *client.Client, notef func(format string, args ...any)) error {
 	status, err := c.Status(ctx)
 	if err != nil {
 		return err
 	}
 	if len(status.GetNodes()) < max(int(status.GetQuorum()), 1) && status.GetCounters().GetObjects() == 0 {
-		a.Screen.Notef("the cluster is empty; automatic backups of the metadata begin when it has enough blockservers")
+		notef("the cluster is empty; automatic backups of the metadata begin when it has enough blockservers")
 		return nil
 	}
-	a.Screen.Notef("backing up the metadata")
+	notef("backing up the metadata")
 	for try := 1; ; try++ {
-		_, err := AwaitBackup(ctx, c)
+		_, err := Await(ctx, c)
 		if err == nil {
 			return checkBackupHasSecrets(ctx, c)
 		}
 		kind := protocol.KindOf(err)
 		if kind == protocol.PreconditionFailed { // backups are off
-			a.Screen.Notef("no backup has this change yet, because the leader makes none on request; run `ashlar cluster backup FILE` now")
+			notef("no backup has this change yet, because the leader makes none on request; run `ashlar cluster backup FILE` now")
 			return nil
 		}
 		if kind != protocol.Unavailable || try == backupTries || !sleep.For(ctx, backupRetry) {

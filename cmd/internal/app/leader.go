@@ -1,10 +1,9 @@
-package cmdutil
+package app
 
 import (
 	"context"
 	"time"
 
-	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
@@ -16,7 +15,7 @@ const findLeaderTimeout = 10 * time.Second
 
 // ConnectLeader returns an admin client and the leader's admin address. It finds the leader through the address in
 // named, or else through the cluster's status.
-func ConnectLeader(ctx context.Context, a *app.App, named string) (*admin.Client, string, error) {
+func (a *App) ConnectLeader(ctx context.Context, named string) (*admin.Client, string, error) {
 	finding, cancel := context.WithTimeout(ctx, findLeaderTimeout)
 	defer cancel()
 	source, err := a.Trust()
@@ -29,7 +28,7 @@ func ConnectLeader(ctx context.Context, a *app.App, named string) (*admin.Client
 	}
 	c := admin.NewTLSClient(protocol.ID{}, source)
 	c.UseKey(key)
-	addr, err := findLeaderAdmin(finding, a, c, named)
+	addr, err := a.findLeaderAdmin(finding, c, named)
 	if err != nil && finding.Err() != nil && ctx.Err() == nil {
 		err = NoLeaderWithin(findLeaderTimeout)
 	}
@@ -40,7 +39,7 @@ func ConnectLeader(ctx context.Context, a *app.App, named string) (*admin.Client
 	return c, addr, nil
 }
 
-func findLeaderAdmin(ctx context.Context, a *app.App, c *admin.Client, named string) (string, error) {
+func (a *App) findLeaderAdmin(ctx context.Context, c *admin.Client, named string) (string, error) {
 	if named != "" {
 		h, err := c.Hello(ctx, named)
 		switch protocol.KindOf(err) {
@@ -76,8 +75,8 @@ func NoLeaderWithin(d time.Duration) error {
 }
 
 // WithLeader runs fn with a client of the admin ports and the leader's address.
-func WithLeader(ctx context.Context, a *app.App, fn func(ctx context.Context, c *admin.Client, addr string) error) error {
-	c, addr, err := ConnectLeader(ctx, a, "")
+func (a *App) WithLeader(ctx context.Context, fn func(ctx context.Context, c *admin.Client, addr string) error) error {
+	c, addr, err := a.ConnectLeader(ctx, "")
 	if err != nil {
 		return err
 	}
