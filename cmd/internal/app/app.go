@@ -89,7 +89,9 @@ type App struct {
 	// hasGivenTimeout is set if a flag, a variable or the configuration file has set connectTimeout.
 	hasGivenTimeout bool
 	// login is the path of the stored client certificate that this command uses, or "".
-	login             string
+	login string
+	// loginRefusal says why login must not be used. Only commands that connect to a cluster fail with it.
+	loginRefusal      error
 	hasGivenEndpoints bool
 	// serverLogin is the client certificate file that this process, if it is a server, has stored for local commands.
 	serverLogin claimedLogin
@@ -260,6 +262,9 @@ func BindTLS(f *pflag.FlagSet, files *trust.Files, usage string) {
 // Trust returns the certificate of --tls-cert, --tls-key and --tls-ca, for commands that connect to
 // servers without the SDK's client. It returns nil if the flags are not set.
 func (a *App) Trust() (*trust.Source, error) {
+	if a.loginRefusal != nil && a.isLoggedIn() {
+		return nil, a.loginRefusal
+	}
 	s, err := trust.OpenFiles(a.TLS, nil)
 	if err != nil && a.isLoggedIn() {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "%s. `ashlar login` gets a new certificate", protocol.AsError(err).Detail)

@@ -78,8 +78,29 @@ func (a *App) useLogin(cmd *cobra.Command) {
 			continue
 		}
 		a.login, a.TLS = path, join.Names(path)
+		if path != a.loginFile() && !a.hasGivenEndpoints && a.cluster == "" {
+			a.loginRefusal = a.refuseSecondStore(saved)
+		}
 		return
 	}
+}
+
+// refuseSecondStore returns an error if a server of another cluster than that of a login runs on this machine. The
+// user has chosen neither, so a command that is meant for a drill could change the real store.
+func (a *App) refuseSecondStore(first join.Saved) error {
+	isShared := func(address string) bool { return slices.Contains(first.Servers.Client, address) }
+	for _, path := range append(a.serverLogins(), a.serviceLogins()...) {
+		other, err := join.Load(path)
+		if err != nil || !isServerRunning(path) || len(first.Servers.Client) == 0 || len(other.Servers.Client) == 0 {
+			continue
+		}
+		if other.Authority != first.Authority && !slices.ContainsFunc(other.Servers.Client, isShared) {
+			return protocol.Errorf(protocol.InvalidArgument,
+				"this machine has two stores, so nothing was done; choose one with --endpoints %s or --endpoints %s, or set ASHLAR_ENDPOINTS",
+				first.Servers.Client[0], other.Servers.Client[0])
+		}
+	}
+	return nil
 }
 
 // UseLoginFile makes this command use the certificate in a file that join.File has saved, instead of the user's.
@@ -88,7 +109,7 @@ func (a *App) UseLoginFile(path string) error {
 	if err != nil {
 		return err
 	}
-	a.login, a.TLS = path, join.Names(path)
+	a.login, a.TLS, a.loginRefusal = path, join.Names(path), nil
 	if !a.hasGivenEndpoints {
 		a.Endpoints = saved.Servers.Client
 	}

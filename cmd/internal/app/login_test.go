@@ -29,23 +29,25 @@ func logIn(t *testing.T, r trusttest.Request, metaservers ...string) string {
 	return config
 }
 
+func startCommand(t *testing.T, config string, args ...string) *App {
+	t.Helper()
+	a := New(Config{ConfigFile: config, Env: func(string) (string, bool) { return "", false }})
+	root := &cobra.Command{Use: "ashlar"}
+	a.BindFlags(root)
+	if err := root.ParseFlags(args); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.ApplySettings(root); err != nil {
+		t.Fatal(err)
+	}
+	return a
+}
+
 // TestLogin: commands use the stored certificate for its own cluster, and for no other. They store where
 // the metaservers are now.
 func TestLogin(t *testing.T) {
 	config := logIn(t, trusttest.Request{}, "a:1", "b:1")
-	run := func(args ...string) *App {
-		t.Helper()
-		a := New(Config{ConfigFile: config, Env: func(string) (string, bool) { return "", false }})
-		root := &cobra.Command{Use: "ashlar"}
-		a.BindFlags(root)
-		if err := root.ParseFlags(args); err != nil {
-			t.Fatal(err)
-		}
-		if err := a.ApplySettings(root); err != nil {
-			t.Fatal(err)
-		}
-		return a
-	}
+	run := func(args ...string) *App { return startCommand(t, config, args...) }
 	for _, c := range []struct {
 		args      []string
 		endpoints []string

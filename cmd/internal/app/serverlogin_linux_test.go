@@ -4,7 +4,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
+
+	"github.com/ashlar/ashlar/protocol/trust"
+	"github.com/ashlar/ashlar/protocol/trust/join"
+	"github.com/ashlar/ashlar/protocol/trust/trusttest"
 )
 
 func TestServerLoginAvoidsEncryptedDisks(t *testing.T) {
@@ -70,4 +75,42 @@ func TestServerLoginsStayApart(t *testing.T) {
 	expect("after one server has stopped", home, paths[1])
 	servers[1].serverLogin.release()
 	expect("after the other was killed", home)
+}
+
+func TestCommandsDoNotChooseBetweenTwoStores(t *testing.T) {
+	config := filepath.Join(t.TempDir(), "config.yaml")
+	startServer := func(port int, certificate []byte, metaserver string) *App {
+		t.Helper()
+		server := startCommand(t, config)
+		path, _, err := server.SaveServerLogin(port, certificate, nil)
+		if err == nil {
+			err = join.SetServers(path, join.Servers{Client: []string{metaserver}})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(server.serverLogin.release)
+		return server
+	}
+	newCluster := func() []byte { return trusttest.Join(t, trusttest.New(t).IssueAs(trust.Admin, trusttest.Request{})) }
+	expectEndpoint := func(when, want string, args ...string) {
+		t.Helper()
+		a := startCommand(t, config, args...)
+		if source, err := a.Trust(); err != nil || source == nil || a.Endpoints[0] != want {
+			t.Errorf("%s, a command uses %q: %v", when, a.Endpoints, err)
+		}
+	}
+	first := newCluster()
+	startServer(7400, first, "a:7400")
+	startServer(7500, first, "a:7500")
+	expectEndpoint("with two servers of one cluster", "a:7400")
+
+	drill := startServer(8400, newCluster(), "a:8400")
+	if _, err := startCommand(t, config).Trust(); err == nil || !strings.Contains(err.Error(), "--endpoints a:7400 or --endpoints a:8400") {
+		t.Errorf("with two stores: %v", err)
+	}
+	expectEndpoint("with the first choice", "a:7400", "--endpoints", "a:7400")
+	expectEndpoint("with the second choice", "a:8400", "--endpoints", "a:8400")
+	drill.serverLogin.release()
+	expectEndpoint("after the second store has stopped", "a:7400")
 }
