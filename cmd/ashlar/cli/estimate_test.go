@@ -100,7 +100,7 @@ func TestEstimateOfAStore(plain *testing.T) {
 	}
 }
 
-func TestListInExcludeStopsOnlyDeletions(t *testing.T) {
+func TestListInExcludeStopsCopiesAndDeletions(t *testing.T) {
 	t.Parallel()
 	dir := writeEstimatedFolder(t)
 	if code, _, stderr := runAlone(t, "estimate", dir, "--exclude", "*.a,*.b"); code != 0 || !strings.Contains(stderr, "is one pattern") {
@@ -108,13 +108,16 @@ func TestListInExcludeStopsOnlyDeletions(t *testing.T) {
 	}
 	// Each line has a second mistake, which stops it before it needs a cluster.
 	for line, want := range map[string]string{
-		"rm -r docs --no-wait":        "from being deleted",
-		"sync a b --delete":           "from being deleted",
+		"rm -r docs --no-wait":        "looks like several patterns",
+		"sync a b --delete":           "looks like several patterns",
 		"sync a b --delete --dry-run": "does not guess",
-		"sync a b":                    "does not guess",
+		"sync a b":                    "looks like several patterns",
+		"cp -r a b --no-wait":         "looks like several patterns",
 	} {
-		if _, _, stderr := runAlone(t, append(strings.Fields(line), "--exclude", "*.a,*.b")...); !strings.Contains(stderr, want) {
-			t.Errorf("%s: %s", line, stderr)
+		for _, list := range []string{"*.a,*.b", ".env,id_rsa", "a/ b/"} {
+			if _, _, stderr := runAlone(t, append(strings.Fields(line), "--exclude", list)...); !strings.Contains(stderr, want) {
+				t.Errorf("%s --exclude %q: %s", line, list, stderr)
+			}
 		}
 	}
 }

@@ -56,7 +56,9 @@ func Run(ctx context.Context, cfg app.Config, args []string) int {
 		if err := reportRepeats(a, cmd, args); err != nil {
 			return err
 		}
-		warnOfUnknownZone(a, args)
+		if err := refuseUnknownZone(a, args); err != nil {
+			return err
+		}
 		return prepare(cmd, words)
 	}
 	cmd, err := root.ExecuteContextC(ctx)

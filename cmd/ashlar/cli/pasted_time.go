@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 var (
@@ -47,17 +48,19 @@ func endsInTime(args []string) bool {
 	return slices.Contains(timeFlags, flag)
 }
 
-// warnOfUnknownZone warns if args have a time without a zone, and Go has ignored TZ. It then uses UTC in silence, also
-// for a POSIX rule such as CST-8, which `date` obeys.
-func warnOfUnknownZone(a *app.App, args []string) {
+// refuseUnknownZone returns an error if args have a time without a zone, and Go has ignored TZ. It then uses UTC in
+// silence, also for a POSIX rule such as CST-8, which `date` obeys.
+func refuseUnknownZone(a *app.App, args []string) error {
 	zone, _ := a.Env("TZ")
 	if time.Local.String() != "UTC" || slices.Contains([]string{"", "UTC", "UTC0"}, strings.TrimPrefix(zone, ":")) {
-		return
+		return nil
 	}
-	for i := range args {
-		if endsInTime(args[:i+1]) {
-			a.Screen.Notef("ashlar: warning: TZ=%s names no time zone, so %q is read as UTC; use a name such as Europe/Berlin, or add an offset",
-				zone, args[i])
+	for i := 1; i < len(args); i++ {
+		isAlwaysUTC := args[i-1] == "--retention" || strings.HasPrefix(args[i], "--retention=")
+		if endsInTime(args[:i+1]) && !isAlwaysUTC {
+			return protocol.Errorf(protocol.InvalidArgument,
+				"TZ=%s names no time zone, so %q is ambiguous; use a name such as Europe/Berlin, or add an offset", zone, args[i])
 		}
 	}
+	return nil
 }

@@ -2,6 +2,7 @@ package cmdutil
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -45,27 +46,20 @@ func (f *FilterFlags) BindFilter(cmd *cobra.Command, when string) {
 // server-side jobs support neither.
 func (f *FilterFlags) IsUsed() bool { return f.DryRun || !f.Filter.IsEmpty() }
 
-// Check rejects flags that the command would otherwise ignore.
+// Check rejects flags that the command would otherwise ignore, and an --exclude value that looks like a list. That is
+// read as one pattern, and a warning would come too late for the files that it was meant to exclude.
 func (f *FilterFlags) Check(cmd *cobra.Command, recursive bool) error {
+	list := slices.IndexFunc(f.excludes.texts, literal.IsPatternList)
 	switch {
 	case !recursive && f.DryRun:
 		return protocol.Errorf(protocol.InvalidArgument, "--dry-run works only with -r and a folder; add -r, or leave out --dry-run")
 	case !recursive && (cmd.Flags().Changed("include") || cmd.Flags().Changed("exclude")):
 		return protocol.Errorf(protocol.InvalidArgument, "--include and --exclude work only with -r and a folder; add -r, or leave them out")
-	case f.IsUsed():
+	case recursive && list >= 0 && !f.DryRun:
+		return protocol.Errorf(protocol.InvalidArgument, "--exclude %s looks like several patterns, and would exclude none of them; %s",
+			protocol.Quote(f.excludes.texts[list]), literal.PatternAdvice)
+	case f.IsUsed() && cmd.Flag("no-wait") != nil:
 		return config.RefuseSwitch(cmd, "no-wait", "does not work with --include, --exclude or --dry-run, because they start no job")
-	}
-	return nil
-}
-
-// CheckExcludes refuses an --exclude value that looks like a list of patterns if the command deletes. The value is read
-// as one pattern, and a warning would come too late to save the files that it was meant to exclude.
-func (f *FilterFlags) CheckExcludes(deletes bool) error {
-	for _, pattern := range f.excludes.texts {
-		if deletes && !f.DryRun && literal.IsPatternList(pattern) {
-			return protocol.Errorf(protocol.InvalidArgument, "--exclude %s looks like several patterns, and would not keep their names from being deleted; %s",
-				protocol.Quote(pattern), literal.PatternAdvice)
-		}
 	}
 	return nil
 }

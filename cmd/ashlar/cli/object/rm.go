@@ -59,9 +59,6 @@ func RmCommand(a *app.App) *cobra.Command {
 					return err
 				}
 			}
-			if err := f.choice.CheckExcludes(f.recursive); err != nil {
-				return err
-			}
 			if err := f.choice.Check(cmd, f.recursive); err != nil {
 				return err
 			}

@@ -33,7 +33,7 @@ func SyncCommand(a *app.App) *cobra.Command {
 			if f.force && !f.deletes {
 				return protocol.Errorf(protocol.InvalidArgument, "--force has an effect only with --delete; add --delete, or leave out --force")
 			}
-			if err := f.choice.CheckExcludes(f.deletes); err != nil {
+			if err := f.choice.Check(cmd, true); err != nil {
 				return err
 			}
 			return f.runSync(cmd.Context(), a, args[0], args[1])

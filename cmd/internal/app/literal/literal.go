@@ -71,10 +71,10 @@ var (
 	// escapedParts matches the parts of a glob pattern in which a comma is legitimate: escapes, character classes and
 	// braces.
 	escapedParts = regexp.MustCompile(`\\.|\[[^\]]*\]|\{.*\}`)
-	patternList  = regexp.MustCompile(`(\*\.\w+|/\*\*|/)[,;|\s]+\S*(\*|/$)`)
+	patternList  = regexp.MustCompile(`,|(\*\.\w+|/\*\*|/)[;|\s]+\S*(\*|/$)`)
 )
 
-// IsPatternList reports whether a pattern for names is almost certainly several, such as "*.a,*.b" or "a/ b/".
+// IsPatternList reports whether a pattern for names looks like several, such as ".env,*.key" or "a/ b/".
 func IsPatternList(text string) bool {
 	return patternList.MatchString(escapedParts.ReplaceAllString(text, "x"))
 }
@@ -84,7 +84,7 @@ const PatternAdvice = `repeat the flag for each pattern, or put \ before a comma
 
 // WarnOfPattern warns if a glob pattern looks like a list of several patterns.
 func WarnOfPattern(text string) []string {
-	if IsPatternList(text) || strings.Contains(escapedParts.ReplaceAllString(text, ""), ",") {
+	if IsPatternList(text) {
 		return []string{protocol.Quote(text) + " is one pattern, not a list; " + PatternAdvice}
 	}
 	return WarnOfItem(text)
