@@ -32,7 +32,7 @@ func ServiceCommand(a *app.App) *cobra.Command {
 			"Flags for one start are not stored: --bootstrap, --token, --format, --old-root-key-file, and those of a\n" +
 			"restore or a recovery. The service's user gets the root key and the mounted disks.",
 		Example: "  ashlar service server /srv/disk1 /srv/disk2 --listen host1\n" +
-			"  ashlar service metaserver --listen 10.0.0.1 --require-keys --bootstrap\n" +
+			"  ashlar service metaserver --listen 10.0.0.1 --bootstrap\n" +
 			"  ashlar service blockserver --data /srv/ashlar/disk1/blocks --listen 10.0.0.4 --join 10.0.0.1:7430 --token ashlar-join.…\n" +
 			"  ashlar service s3 --cache 1GiB",
 		Args: cobra.MinimumNArgs(1),
