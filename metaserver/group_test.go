@@ -284,11 +284,19 @@ type node struct {
 	met atomic.Pointer[pb.Version]
 	// level, if it is set, is the feature level of an old release that it runs.
 	level atomic.Uint32
+	// isDead makes it fail all pings. successor, if it is set, is the node that responds in its place.
+	isDead    atomic.Bool
+	successor atomic.Uint32
 }
 
 // answerPing says that 300 of 1,000 bytes are used.
 func (n *node) answerPing(ctx *fasthttp.RequestCtx) error {
+	if n.isDead.Load() {
+		return protocol.Errorf(protocol.Internal, "the node is dead")
+	}
+	successor := n.successor.Load()
 	return rpc.Reply(ctx, fasthttp.StatusOK, &pb.BlockserverStatus{
+		Node: successor, Registered: successor != 0,
 		Disks:       []*pb.DiskStatus{{CapacityBytes: 1000, UsedBytes: 300, FreeBytes: 700, Room: &pb.DiskRoom{Bytes: 630, FileSystemFreeBytes: 700, ReserveBytes: 70}}},
 		HighestSeen: n.met.Load(), SupportedLevel: cmp.Or(n.level.Load(), state.FeatureLevel),
 	})

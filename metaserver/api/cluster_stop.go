@@ -162,6 +162,18 @@ func (a *API) callRoll(ctx context.Context, status *pb.ClusterStatus, withNodes 
 	return roll
 }
 
+func (a *API) findSilentNodes(ctx context.Context) (map[uint32]bool, error) {
+	status, err := a.status(ctx, &pb.ClusterStatusRequest{Level: pb.Level_LEVEL_LINEARIZABLE})
+	if err != nil {
+		return nil, err
+	}
+	silent := map[uint32]bool{}
+	for node, found := range a.callRoll(ctx, status, true).nodes {
+		silent[node] = found == isSilent
+	}
+	return silent, nil
+}
+
 func (a *API) callMember(ctx context.Context, m *pb.MetaMember, behind []catchup.Progress) presence {
 	switch {
 	case m.GetId() == a.cfg.Self:
@@ -186,6 +198,9 @@ func (a *API) callNode(ctx context.Context, n *pb.BlockNode) presence {
 		return isPresent
 	}
 	status, err := a.cfg.AskNode(ctx, n.GetAddress())
+	if status.GetRegistered() && status.GetNode() != n.GetNode() {
+		return isSilent // Another node has taken its address.
+	}
 	return presenceOf(status.GetIsStopping(), err)
 }
 
