@@ -35,15 +35,22 @@ func (a *API) awaitFirstPings(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, firstPingWait)
 	defer cancel()
-	isUnseen := func(n *pb.BlockNode) bool {
-		seen := a.cfg.Observed(protocol.NodeID(n.GetNode()))
-		return seen.IsRecalled || seen.Reachable && !seen.Known
-	}
-	for slices.ContainsFunc(status.GetNodes(), isUnseen) {
+	for slices.ContainsFunc(status.GetNodes(), a.isFirstPingDue) {
 		if !sleep.For(ctx, firstPingPoll) {
 			return
 		}
 	}
+}
+
+func (a *API) isFirstPingDue(n *pb.BlockNode) bool {
+	if n.GetState() == pb.NodeState_NODE_STATE_REMOVED {
+		return false // It gets none.
+	}
+	seen := a.cfg.Observed(protocol.NodeID(n.GetNode()))
+	if seen.Reachable {
+		return !seen.Known
+	}
+	return seen.IsRecalled
 }
 
 // readHardware returns the servers as this leader sees them, and where their blocks are.
