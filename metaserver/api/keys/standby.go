@@ -143,6 +143,11 @@ func (v *Verbs) ListStandby(ctx context.Context, q *pb.KeyStandbyListRequest) (a
 		if ans, err = state.ListStandbyKeys(r, q); err != nil {
 			return err
 		}
+		for _, listed := range ans.GetKeys() {
+			if key := listed.GetKey(); key != nil {
+				key.Grants = describeGrants(key.Grants)
+			}
+		}
 		return v.markLostSecrets(r, ans.GetKeys())
 	})
 	return ans, err
