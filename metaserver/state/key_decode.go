@@ -3,37 +3,32 @@ package state
 import (
 	"bytes"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // Release 0.9 stores the grants of a key with their unknown fields, byte for byte, and a tenant can send it any bytes in
 // the fields that Grant has got since. This release would refuse such bytes, or store others. So it decodes those fields
-// only in a grant that it would encode in the same way, and else keeps them as unknown ones, as with limits
-// (limit_decode.go). Such a grant allows no more without them.
+// only in a grant that it would encode in the same way, and else keeps them as unknown ones
+// (core_wrapfields.go). Such a grant allows no more without them.
 
 const isPlaceField, isStarredField = 1330, 1331
 
 // These are the field numbers that lead to the grants of keys.
 var (
-	grantsInKeyRow     = [][]protowire.Number{{2}}
-	grantsInStandbyRow = [][]protowire.Number{{1, 1, 3}}
-	grantsInEntry      = [][]protowire.Number{{1, 65, 3}, {1, 130, 3}, {1, 400, 2, 1, 1, 3}}
+	grantsInKeyRow     = fieldPaths{2: nil}
+	grantsInStandbyRow = fieldPaths{1: {1: {3: nil}}}
+	grantsInEntry      = fieldPaths{1: {65: {3: nil}, 130: {3: nil}, 400: {2: grantsInStandbyRow}}}
 )
 
-func wrapIrregularGrants(message []byte, paths [][]protowire.Number) []byte {
-	for _, path := range paths {
-		message = replaceAt(message, path, func(grant []byte) []byte {
-			wrapped := wrapFields(grant, isPlaceField, isStarredField)
-			if bytes.Equal(wrapped, grant) || isCanonicalGrant(grant) {
-				return grant
-			}
-			return wrapped
-		})
-	}
-	return message
+func wrapIrregularGrants(message []byte, paths fieldPaths) []byte {
+	return replaceAt(message, paths, func(grant []byte) []byte {
+		wrapped := wrapFields(grant, isPlaceField, isStarredField)
+		if bytes.Equal(wrapped, grant) || isCanonicalGrant(grant) {
+			return grant
+		}
+		return wrapped
+	})
 }
 
 func isCanonicalGrant(encoded []byte) bool {

@@ -1,35 +1,22 @@
 package state
 
-import (
-	"bytes"
-	"slices"
-
-	"github.com/planetscale/vtprotobuf/protohelpers"
-	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
-
-	"github.com/ashlar/ashlar/metaserver/state/record"
-)
+import "github.com/ashlar/ashlar/metaserver/state/record"
 
 // Release 0.4 stores a standby identity with all its unknown fields, byte for byte, and Identity.limit is one of them.
 // To store the same bytes below feature level 5, this release must not decode that field: it may be malformed, or not
-// canonical. So the field is wrapped in an unknown field before decoding, and unwrapped afterwards.
+// canonical. So the field is wrapped (core_wrapfields.go).
 
-const (
-	limitField = 800
-	// wrapperField is reserved by protobuf, so no message will ever define it.
-	wrapperField = protowire.FirstReservedNumber
-)
+const limitField = 800
 
 // These are the field numbers that lead to a standby identity from a record.StandbyKey, and from a record.Entry.
 var (
-	identityInStandbyRow = []protowire.Number{1, 4}
-	identityInEntry      = slices.Concat([]protowire.Number{1, 400, 2}, identityInStandbyRow)
+	identityInStandbyRow = fieldPaths{1: {4: nil}}
+	identityInEntry      = fieldPaths{1: {400: {2: identityInStandbyRow}}}
 )
 
-// wrapLimits wraps the field limit in the identities at path.
-func wrapLimits(message []byte, path []protowire.Number) []byte {
-	return replaceAt(message, path, func(identity []byte) []byte { return wrapFields(identity, limitField) })
+// wrapLimits wraps the field limit in the identities to which paths lead.
+func wrapLimits(message []byte, paths fieldPaths) []byte {
+	return replaceAt(message, paths, func(identity []byte) []byte { return wrapFields(identity, limitField) })
 }
 
 // unwrapLimits undoes wrapLimits in a decoded row, which may be nil.
@@ -37,42 +24,6 @@ func unwrapLimits(row *record.StandbyKey) {
 	if x := row.GetStandby().GetIdentity(); x != nil {
 		unwrapFields(x)
 	}
-}
-
-// replaceAt replaces the messages to which path leads. It returns message itself if none changes.
-func replaceAt(message []byte, path []protowire.Number, replace func([]byte) []byte) []byte {
-	if len(path) == 0 {
-		return replace(message)
-	}
-	return replaceFields(message, func(number protowire.Number, _, value []byte) []byte {
-		if number != path[0] {
-			return nil
-		}
-		if next := replaceAt(value, path[1:], replace); !bytes.Equal(next, value) {
-			return encodeBytesField(number, next)
-		}
-		return nil
-	})
-}
-
-// wrapFields wraps the fields with these numbers, and those that look like a wrapper.
-func wrapFields(message []byte, numbers ...protowire.Number) []byte {
-	return replaceFields(message, func(number protowire.Number, field, _ []byte) []byte {
-		if number == wrapperField || slices.Contains(numbers, number) {
-			return encodeBytesField(wrapperField, field)
-		}
-		return nil
-	})
-}
-
-// unwrapFields turns the wrapped fields of a decoded message into unknown ones.
-func unwrapFields(m proto.Message) {
-	m.ProtoReflect().SetUnknown(replaceFields(m.ProtoReflect().GetUnknown(), func(number protowire.Number, _, value []byte) []byte {
-		if number == wrapperField {
-			return value
-		}
-		return nil
-	}))
 }
 
 // decodeStandbyOfLevel4 decodes a row whose field limit may be malformed.
@@ -83,44 +34,4 @@ func decodeStandbyOfLevel4(value []byte, row *record.StandbyKey) error {
 		x.ProtoReflect().SetUnknown(nil) // Clients could not decode the field either.
 	}
 	return err
-}
-
-func encodeBytesField(number protowire.Number, value []byte) []byte {
-	return protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), value)
-}
-
-// replaceFields replaces each field of an encoded message for which replace does not return nil. value is nil unless the
-// field is length-delimited. It parses as the generated decoder does, which accepts more than protowire, and leaves
-// malformed bytes in place.
-func replaceFields(message []byte, replace func(number protowire.Number, field, value []byte) []byte) (out []byte) {
-	copied := 0
-	for at := 0; at < len(message); {
-		size, err := protohelpers.Skip(message[at:])
-		if err != nil || size > len(message)-at {
-			break
-		}
-		var value []byte
-		tag, rest := cutVarint(message[at : at+size])
-		if protowire.Type(tag&7) == protowire.BytesType {
-			_, value = cutVarint(rest)
-		}
-		if next := replace(protowire.Number(tag>>3), message[at:at+size], value); next != nil {
-			out, copied = append(append(out, message[copied:at]...), next...), at+size
-		}
-		at += size
-	}
-	if copied == 0 {
-		return message
-	}
-	return append(out, message[copied:]...)
-}
-
-// cutVarint reads a varint that Skip has accepted.
-func cutVarint(b []byte) (value uint64, rest []byte) {
-	for i := 0; ; i++ {
-		value |= uint64(b[i]&0x7f) << (7 * i)
-		if b[i] < 0x80 {
-			return value, b[i+1:]
-		}
-	}
 }
