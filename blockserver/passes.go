@@ -75,7 +75,7 @@ func (s *Server) checkPass(ctx *fasthttp.RequestCtx, verb access.Verbs, h protoc
 }
 
 func (s *Server) admit(ctx context.Context, pass string, verb access.Verbs, h protocol.Hash) error {
-	if s.cfg.trust == nil || s.cfg.Insecure || rpc.HasRole(ctx, trusted) {
+	if s.isExemptFromPasses(ctx) {
 		return nil
 	}
 	k := s.keys.Load()
@@ -87,6 +87,15 @@ func (s *Server) admit(ctx context.Context, pass string, verb access.Verbs, h pr
 		return nil
 	}
 	return k.node.Admit(pass, verb, h, time.Now())
+}
+
+func (s *Server) isExemptFromPasses(ctx context.Context) bool {
+	return s.cfg.trust == nil || s.cfg.Insecure || rpc.HasRole(ctx, trusted)
+}
+
+// mayReadAll reports whether a client may read every block. admit must have verified its pass.
+func (s *Server) mayReadAll(ctx context.Context, pass string) bool {
+	return s.isExemptFromPasses(ctx) || !s.keys.Load().asksForPasses() || !access.IsLimited(pass)
 }
 
 // readPass returns the access token (pass) in a request; "" if there is none.

@@ -178,7 +178,8 @@ func (s *Server) storeAndReply(ctx *fasthttp.RequestCtx, r store.PutRequest, bod
 	s.metrics.received.Add(float64(len(r.Body)))
 	shard := parity.ShardKind(ctx.Request.Header.Peek(protocol.HeaderShard))
 	// The version, size and form of a file that exists would tell a tenant that somebody else has stored the block.
-	hidesFile := s.checkPass(ctx, access.Read, protocol.Hash{}) != nil
+	pass := readPass(ctx)
+	hidesFile := !s.mayReadAll(rpc.Context(ctx), pass)
 	if hidesFile {
 		r.Version, r.WithForm, shard = r.Version.Max(s.highestSeen()), false, ""
 	}
@@ -201,7 +202,7 @@ func (s *Server) storeAndReply(ctx *fasthttp.RequestCtx, r store.PutRequest, bod
 	header.Set(protocol.HeaderNode, claim.Node.String())
 	header.Set(fasthttp.HeaderETag, etag(claim.Hash))
 	header.Set(fasthttp.HeaderLocation, protocol.PathBlocks+"/"+claim.Hash.String())
-	return rpc.Reply(ctx, fasthttp.StatusCreated, s.acknowledgePut(claim, readPass(ctx)))
+	return rpc.Reply(ctx, fasthttp.StatusCreated, s.acknowledgePut(claim, pass))
 }
 
 // acknowledgePut is acknowledge for a client that has sent the block, and so gets a pass (read token) for it.

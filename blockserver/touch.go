@@ -57,7 +57,7 @@ func (s *Server) touchBlocks(ctx context.Context, q *pb.TouchRequest) (*pb.Touch
 // if it may read all blocks, or has had that one.
 func (s *Server) newTouchGuard(ctx context.Context, q *pb.TouchRequest, hashes []protocol.Hash) func(i int) bool {
 	writer, passes := string(q.GetPass()), q.GetBlockPasses()
-	if s.admit(ctx, writer, access.Read, protocol.Hash{}) == nil {
+	if s.mayReadAll(ctx, writer) {
 		return func(int) bool { return true }
 	}
 	keys := s.keys.Load().node

@@ -149,8 +149,8 @@ type Decision struct {
 	// Of names the holder of the permissions or permission boundary that decided, such as a group. Policy names the
 	// deciding policy, if any.
 	Of, Policy string
-	// Namesake is the bucket, with ByOtherOwner, if the key's rights name it but are bound to another owner.
-	Namesake string
+	// namesake is the bucket, with ByOtherOwner, if the key's rights name it but are bound to another owner.
+	namesake string
 }
 
 // String gives the reason, such as "the grant read:docs allows it".
@@ -162,8 +162,8 @@ func (d Decision) String() string {
 	entry := d.Entry.Permission + " for " + d.Entry.Grantee[strings.LastIndexByte(d.Entry.Grantee, '/')+1:]
 	switch d.By {
 	case ByOtherOwner:
-		if d.Namesake != "" {
-			return "the bucket has got its owner after the key got its rights for that name; an operator can share it with `ashlar key set KEY --rebind " + d.Namesake + "`"
+		if d.namesake != "" {
+			return "the bucket has got its owner after the key got its rights for that name; an operator can share it with `ashlar key set KEY --rebind " + d.namesake + "`"
 		}
 		return "the bucket has another owner, and neither its policy nor an ACL allows it"
 	case ByPublicAccessBlock:
@@ -253,7 +253,7 @@ func (e *evaluation) findAllow() Decision {
 	switch {
 	case d.By == ByNothing:
 		if own.By == ByOtherOwner && p.namesNamesake(e.q.Bucket, e.b.Owner) {
-			own.Namesake = e.q.Bucket
+			own.namesake = e.q.Bucket
 		}
 		return own
 	case d.Allowed && !reaches && e.isGuest():

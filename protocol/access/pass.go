@@ -113,9 +113,20 @@ func (k *BlockKeys) GiveEach(blocks []protocol.Hash, p Pass) [][]byte {
 // HasHad reports whether the access token pass proves that holder is entitled to the bytes of block h: holder has
 // uploaded them, or may read an object that contains them. An expired token is still valid proof.
 func (k *BlockKeys) HasHad(pass string, h protocol.Hash, holder string) bool {
+	return provesPossession(pass, h, holder, k.cluster, func(period uint32) []byte {
+		if !k.isNear(period) {
+			return nil
+		}
+		return k.passes[period]
+	})
+}
+
+// provesPossession is HasHad. findKey returns nil for a period whose tokens are not accepted.
+func provesPossession(pass string, h protocol.Hash, holder string, cluster protocol.ID, findKey func(period uint32) []byte) bool {
 	p, period, ok := readPass(pass, h)
-	return ok && k.isNear(period) && p.Holder == holder && p.Verbs&Read != 0 &&
-		hmac.Equal([]byte(pass), []byte(writePass(k.passes[period], period, k.cluster, p)))
+	key := findKey(period)
+	return ok && key != nil && p.Holder == holder && p.Verbs&Read != 0 &&
+		hmac.Equal([]byte(pass), []byte(writePass(key, period, cluster, p)))
 }
 
 // Admit returns Unauthorized unless the access token pass allows reading or writing block h now. h is zero for a write
@@ -147,10 +158,7 @@ func (k *NodeKeys) Admit(pass string, verb Verbs, h protocol.Hash, now time.Time
 // HasHad is BlockKeys.HasHad for the holder of the token writer, which Admit has verified.
 func (k *NodeKeys) HasHad(pass string, h protocol.Hash, writer string) bool {
 	sender, _, _ := readPass(writer, protocol.Hash{})
-	p, period, ok := readPass(pass, h)
-	key := k.keyOf(k.sent.Pass, period)
-	return ok && key != nil && p.Holder == sender.Holder && p.Verbs&Read != 0 &&
-		hmac.Equal([]byte(pass), []byte(writePass(key, period, k.cluster, p)))
+	return provesPossession(pass, h, sender.Holder, k.cluster, func(period uint32) []byte { return k.keyOf(k.sent.Pass, period) })
 }
 
 // GiveBack issues a read token for block h to the client that has just uploaded it. pass is the client's write token,
