@@ -16,9 +16,10 @@ var catchUpBackoff = sleep.Backoff{First: 100 * time.Millisecond, Max: 5 * time.
 // readyz handles GET /readyz. It succeeds if the node can store blocks, and has caught up once since its start, so that
 // the next one may stop. Anybody may ask, so it sends no request itself.
 func (s *Server) readyz(ctx *fasthttp.RequestCtx) error {
-	if err := checkMethod(ctx, "GET, HEAD", fasthttp.MethodGet, fasthttp.MethodHead); err != nil {
-		return err
-	}
+	return respondToCheck(ctx, s.checkReady())
+}
+
+func (s *Server) checkReady() error {
 	if _, err := s.requireRegistration(); err != nil {
 		return err
 	}
@@ -29,7 +30,7 @@ func (s *Server) readyz(ctx *fasthttp.RequestCtx) error {
 		// The probes of `ashlar server` take any other kind for a node that they cannot use.
 		return protocol.Errorf(protocol.Busy, "the node has not caught up yet; `ashlar node may-stop` for another node says what is missing")
 	}
-	return ok(ctx)
+	return nil
 }
 
 func (s *Server) awaitCatchUp() {

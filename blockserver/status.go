@@ -120,12 +120,16 @@ func (s *Server) changeScrub(q *pb.ScrubRequest) error {
 
 // healthz handles GET /healthz, which succeeds as long as the process responds.
 func (s *Server) healthz(ctx *fasthttp.RequestCtx) error {
-	return ok(ctx)
+	return respondToCheck(ctx, nil)
 }
 
-func ok(ctx *fasthttp.RequestCtx) error {
+// respondToCheck responds to a health check, which fails if there is a problem.
+func respondToCheck(ctx *fasthttp.RequestCtx, problem error) error {
 	if err := checkMethod(ctx, "GET, HEAD", fasthttp.MethodGet, fasthttp.MethodHead); err != nil {
 		return err
+	}
+	if problem != nil {
+		return problem
 	}
 	ctx.SetContentType("text/plain; charset=utf-8")
 	ctx.SetBodyString("ok\n")
