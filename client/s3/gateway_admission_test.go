@@ -176,7 +176,9 @@ func testEarlyRefusal(t *testing.T, w *world) {
 			if err != nil {
 				t.Fatalf("%s: %v", c.name, err)
 			}
-			if got, err := io.ReadAll(ans.Body); err != nil || (reply{body: string(got)}).code() != c.code || !ans.Close || ans.ContentLength <= 0 {
+			got, err := io.ReadAll(ans.Body)
+			hasLength, wantsLength := ans.ContentLength > 0, r.Header.Get("Expect") == ""
+			if err != nil || (reply{body: string(got)}).code() != c.code || !ans.Close || hasLength != wantsLength {
 				t.Errorf("%s, sends %v: %+v, %s, %v", c.name, sends, ans, got, err)
 			}
 			_ = conn.Close()

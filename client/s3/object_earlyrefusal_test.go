@@ -35,7 +35,12 @@ func TestConditionAndLockAreCheckedBeforeBody(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			text, err := io.ReadAll(ans.Body)
 			_ = ans.Body.Close()
+			endsByClosing := ans.ContentLength < 0 && ans.TransferEncoding == nil
+			if err != nil || !endsByClosing || !bytes.HasSuffix(text, []byte("</Error>")) {
+				t.Errorf("%s, %s: the refusal has the length %d and the body %q; %v", bucket, tc.header, ans.ContentLength, text, err)
+			}
 			if ans.StatusCode != tc.status {
 				t.Errorf("%s, %s: status %d", bucket, tc.header, ans.StatusCode)
 			}

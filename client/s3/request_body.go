@@ -12,7 +12,6 @@ import (
 	"github.com/ashlar/ashlar/internal/logging/trace"
 	"github.com/ashlar/ashlar/internal/pacing/ratelimit"
 	"github.com/ashlar/ashlar/internal/s3/sigv4"
-	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
 )
 
 // A connection that is closed while a body arrives is reset. The client, or its proxy, then loses the response too
@@ -39,8 +38,6 @@ type countedBody struct {
 	load  *load.Request
 	// ended means that the body is complete, or its client has stalled.
 	ended bool
-	// isDeclined means that the request is refused in place of 100 Continue.
-	isDeclined bool
 }
 
 func (b *countedBody) Read(p []byte) (int, error) { return b.limit.Receive(b.readAndCount, p) }
@@ -106,12 +103,7 @@ func (q *request) prepareDiscard(r *http.Request) bool {
 		return false
 	}
 	q.response.last = true
-	q.body.isDeclined = expectsContinue(r) && q.body.count == 0
-	if q.body.isDeclined {
-		// The client may never send this body. HAProxy ignores Connection: close, and would take the client's next
-		// request for the body. It does close the connection after a response without a length.
-		q.response.endsBy = connlimit.FindHalfCloser(r)
-	}
+	q.response.declinesBody = expectsContinue(r) && q.body.count == 0
 	return true
 }
 
@@ -121,16 +113,18 @@ func (q *request) discardBody(ctx context.Context) {
 	if control.Flush() != nil {
 		return
 	}
-	if half := q.response.endsBy; half != nil && half.CloseWrite() != nil {
-		return
-	}
-	if q.body.isDeclined {
+	if q.response.declinesBody {
 		// net/http no longer reads this body, but a client that has tired of waiting sends it.
 		conn, _, err := control.Hijack()
 		if err != nil {
 			return
 		}
 		defer conn.Close()
+		// The response has no length, so only closing ends it.
+		half, canHalfClose := conn.(interface{ CloseWrite() error })
+		if !canHalfClose || half.CloseWrite() != nil {
+			return
+		}
 		// A server that stops does not close hijacked connections.
 		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 		q.body.ReadCloser = conn

@@ -14,7 +14,6 @@ import (
 	"github.com/ashlar/ashlar/internal/logging/load"
 	"github.com/ashlar/ashlar/internal/logging/trace"
 	"github.com/ashlar/ashlar/internal/pacing/ratelimit"
-	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
 )
 
 const (
@@ -65,8 +64,8 @@ type responseWriter struct {
 	// last means that the connection closes after this response. It is tracked separately from the Connection header,
 	// because an error response resets the headers.
 	last bool
-	// endsBy is set if the response has no length, and ends when this connection is closed for writing.
-	endsBy connlimit.HalfCloser
+	// declinesBody means that the request is refused in place of 100 Continue.
+	declinesBody bool
 	// spells means that header names are sent in S3's spelling.
 	spells bool
 	// proof lets the reads before the response share one proof of leadership.
@@ -84,7 +83,9 @@ func (a *responseWriter) WriteHeader(status int) {
 	if a.last {
 		a.Header().Set("Connection", "close")
 	}
-	if a.endsBy != nil {
+	if a.declinesBody {
+		// The client may never send its body. HAProxy ignores Connection: close, and would take the client's next
+		// request for the body. It does close the connection after a response without a length.
 		a.Header().Del("Content-Length")
 		a.Header().Set("Transfer-Encoding", "identity") // net/http then sends no chunks, and not this header.
 	}

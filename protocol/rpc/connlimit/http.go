@@ -10,19 +10,6 @@ import (
 // connKey is the key of the *Conn in the context of a request.
 type connKey struct{}
 
-// HalfCloser is a connection that can end its sending, and go on reading.
-type HalfCloser interface{ CloseWrite() error }
-
-// FindHalfCloser returns the connection of a request to a server that Apply has prepared, or nil.
-func FindHalfCloser(r *http.Request) HalfCloser {
-	c, ok := r.Context().Value(connKey{}).(*Conn)
-	if !ok {
-		return nil
-	}
-	half, _ := c.conn.(HalfCloser)
-	return half
-}
-
 // Apply bounds the connections of s, which must not serve yet. refuse responds to requests on connections above the
 // limits; err has the kind Busy. A hijacked connection from Listen counts until it is closed.
 func (l *Limiter) Apply(s *http.Server, refuse func(w http.ResponseWriter, r *http.Request, err error)) {
