@@ -124,7 +124,7 @@ func (s *soak) measure(hosts ...*host) measures {
 	_, size, _, err := bundle.Verify(bytes.NewReader(backup))
 	must(s.T, err)
 	must(s.T, os.Mkdir(filepath.Join(dir, "table"), 0o700))
-	_, err = bundle.Read(bytes.NewReader(backup[:size]), filepath.Join(dir, "table"), func(bundle.Header) error { return nil })
+	_, err = bundle.Folder{Dir: filepath.Join(dir, "table")}.Unpack(bytes.NewReader(backup[:size]), func(bundle.Header) error { return nil })
 	must(s.T, err)
 	rows, err := table.OpenPebble(table.PebbleConfig{Dir: filepath.Join(dir, "table")})
 	must(s.T, err)

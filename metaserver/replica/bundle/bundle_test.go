@@ -35,10 +35,10 @@ func makeStream(t testing.TB, files map[string]string) []byte {
 	t.Helper()
 	dir := makeFolder(t, files)
 	var b bytes.Buffer
-	if err := Write(&b, dir, header); err != nil {
+	if err := (Folder{Dir: dir}).Pack(&b, header); err != nil {
 		t.Fatal(err)
 	}
-	if size, err := Size(dir); err != nil || size != int64(b.Len()) {
+	if size, err := (Folder{Dir: dir}).Size(); err != nil || size != int64(b.Len()) {
 		t.Fatalf("%d bytes, announced as %d, %v", b.Len(), size, err)
 	}
 	return b.Bytes()
@@ -73,7 +73,7 @@ func TestThereAndBack(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			h, err := Read(bytes.NewReader(makeStream(t, files)), dir, acceptAny)
+			h, err := (Folder{Dir: dir}).Unpack(bytes.NewReader(makeStream(t, files)), acceptAny)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -148,7 +148,7 @@ func TestEveryFlippedBitIsFound(t *testing.T) {
 	for i := range good {
 		bad := bytes.Clone(good)
 		bad[i] ^= 1 << (i % 8)
-		if _, err := Read(bytes.NewReader(bad), t.TempDir(), acceptAny); err == nil {
+		if _, err := (Folder{Dir: t.TempDir()}).Unpack(bytes.NewReader(bad), acceptAny); err == nil {
 			t.Fatalf("bit %d of byte %d was flipped and not found", i%8, i)
 		}
 	}
@@ -157,11 +157,11 @@ func TestEveryFlippedBitIsFound(t *testing.T) {
 func TestEveryShorterOrLongerStreamIsFound(t *testing.T) {
 	good := makeStream(t, map[string]string{"a": "some bytes"})
 	for n := range len(good) {
-		if _, err := Read(bytes.NewReader(good[:n]), t.TempDir(), acceptAny); err == nil {
+		if _, err := (Folder{Dir: t.TempDir()}).Unpack(bytes.NewReader(good[:n]), acceptAny); err == nil {
 			t.Fatalf("%d bytes of %d were enough", n, len(good))
 		}
 	}
-	if _, err := Read(bytes.NewReader(append(good, 0)), t.TempDir(), acceptAny); protocol.KindOf(err) != protocol.Corrupt {
+	if _, err := (Folder{Dir: t.TempDir()}).Unpack(bytes.NewReader(append(good, 0)), acceptAny); protocol.KindOf(err) != protocol.Corrupt {
 		t.Fatalf("one byte more: %v", err)
 	}
 }
@@ -182,7 +182,7 @@ func TestNamesStayInside(t *testing.T) {
 func TestTheHeaderIsJudgedFirst(t *testing.T) {
 	refused := errors.New("refused")
 	dir := t.TempDir()
-	_, err := Read(bytes.NewReader(makeStream(t, map[string]string{"a": "b"})), dir, func(Header) error { return refused })
+	_, err := (Folder{Dir: dir}).Unpack(bytes.NewReader(makeStream(t, map[string]string{"a": "b"})), func(Header) error { return refused })
 	if !errors.Is(err, refused) || len(readFolder(t, dir)) != 0 {
 		t.Fatalf("%v, %v", err, readFolder(t, dir))
 	}
@@ -193,7 +193,7 @@ func TestOnlyPlainFilesAreStreamed(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(dir, "c"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := Write(io.Discard, dir, header); protocol.KindOf(err) != protocol.Corrupt {
+	if err := (Folder{Dir: dir}).Pack(io.Discard, header); protocol.KindOf(err) != protocol.Corrupt {
 		t.Fatal(err)
 	}
 }
@@ -204,10 +204,10 @@ func TestClaimedSizesAllocateNothing(t *testing.T) {
 	good := makeStream(t, map[string]string{"a": "some bytes"})
 	huge := bytes.Clone(good)
 	huge[HeaderSize+2] = 0x3f // the first byte of the size
-	if _, err := Read(bytes.NewReader(huge), t.TempDir(), acceptAny); err == nil {
+	if _, err := (Folder{Dir: t.TempDir()}).Unpack(bytes.NewReader(huge), acceptAny); err == nil {
 		t.Fatal("taken")
 	}
-	if allocs := testing.AllocsPerRun(1, func() { _, _ = Read(bytes.NewReader(huge), t.TempDir(), acceptAny) }); allocs > 1000 {
+	if allocs := testing.AllocsPerRun(1, func() { _, _ = (Folder{Dir: t.TempDir()}).Unpack(bytes.NewReader(huge), acceptAny) }); allocs > 1000 {
 		t.Fatalf("%v allocations", allocs)
 	}
 }
@@ -218,12 +218,12 @@ func FuzzRead(f *testing.F) {
 	f.Add([]byte(headerMagic))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		dir := t.TempDir()
-		h, err := Read(bytes.NewReader(b), dir, acceptAny)
+		h, err := (Folder{Dir: dir}).Unpack(bytes.NewReader(b), acceptAny)
 		if err != nil {
 			return
 		}
 		var again bytes.Buffer
-		if err := Write(&again, dir, h); err != nil || !bytes.Equal(again.Bytes(), b) {
+		if err := (Folder{Dir: dir}).Pack(&again, h); err != nil || !bytes.Equal(again.Bytes(), b) {
 			t.Fatalf("taken, but it is not what this folder's stream is: %v", err)
 		}
 	})

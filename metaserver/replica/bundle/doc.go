@@ -21,7 +21,7 @@
 // the trailer's hash covers only the header, the hash of each file, and "ASHE".
 //
 // Invariants:
-//   - *all or error*: Read returns nil only if every byte was there, every hash is right,
+//   - *all or error*: Unpack returns nil only if every byte was there, every hash is right,
 //     every file and the folder are durable, and the stream ends after the trailer.
 //   - *inside*: a name cannot lead out of the folder.
 //   - *bounded*: a count or size in the stream allocates nothing; memory stays at one

@@ -30,17 +30,6 @@ type Resume struct {
 
 var pebbleName = regexp.MustCompile(`^(\d+\.(sst|blob|log)|(MANIFEST|OPTIONS)-\d+|CURRENT|marker\.[a-z-]+\.\d+\.(MANIFEST-)?\d+)$`)
 
-// Size is [Folder.Size] for an unencrypted folder.
-func Size(dir string) (int64, error) { return Folder{Dir: dir}.Size() }
-
-// Write is [Folder.Pack] for an unencrypted folder.
-func Write(w io.Writer, dir string, h Header) error { return Folder{Dir: dir}.Pack(w, h) }
-
-// Read is [Folder.Unpack] for an unencrypted folder.
-func Read(r io.Reader, dir string, check Check) (Header, error) {
-	return Folder{Dir: dir}.Unpack(r, check)
-}
-
 // readContent returns a reader of the first size bytes of a file's content.
 func readContent(f *os.File, key *atrest.Key, size int64) (io.Reader, error) {
 	if key == nil {

@@ -44,7 +44,7 @@ var partFiles = map[string]string{"000002.log": "l", "000004.sst": "four", "0000
 func TestPartsThereAndBack(t *testing.T) {
 	for _, files := range []map[string]string{partFiles, {"000002.log": "l"}} {
 		dir := t.TempDir()
-		if _, err := Read(bytes.NewReader(slices.Concat(writeParts(t, files)...)), dir, acceptAny); err != nil {
+		if _, err := (Folder{Dir: dir}).Unpack(bytes.NewReader(slices.Concat(writeParts(t, files)...)), acceptAny); err != nil {
 			t.Fatal(err)
 		}
 		if got := readFolder(t, dir); !maps.Equal(got, files) {

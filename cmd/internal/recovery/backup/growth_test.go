@@ -49,7 +49,7 @@ func backUpState(t *testing.T, s *madeup.State, meta *metaserver.Server, slot in
 	defer resume()
 	clock, before := madeup.StartStopwatch(), countAllocations()
 	m, err := backup.StoreWithIndex(t.Context(), meta, slot, func(w io.Writer) error {
-		return bundle.Write(w, snapshot, bundle.Header{Cluster: meta.Cluster()})
+		return bundle.Folder{Dir: snapshot}.Pack(w, bundle.Header{Cluster: meta.Cluster()})
 	})
 	s.Must(err)
 	t.Logf("a backup has %d bytes, and its manifest %d: %v", m.Size(), len(m.Text()), clock)
