@@ -110,6 +110,42 @@ func TestIdentityChangesEnd(t *testing.T) {
 	}
 }
 
+func TestJobsEndWithTheirSecret(t *testing.T) {
+	rotate := func(q *record.RotateKey) *record.Command {
+		q.Id, q.Sealed = "app", []byte("new")
+		return &record.Command{Body: &record.Command_RotateKey{RotateKey: q}}
+	}
+	for _, level := range []uint32{9, 10} {
+		for what, revokes := range map[string]bool{"rotated": true, "rotated at the source": true, "declared anew": true, "kept for a while": false} {
+			m := machineWithStaffAt(t, level)
+			created := m.mustApply(importKeyCommand(&record.ImportKey{Id: "app", Grants: grantsPB("all:limits")})).GetVersion()
+			begin := func(folder string) protocol.Version {
+				m.mustApply(commitCommand(&pb.CommitRequest{Bucket: "limits", Name: folder + "object"}))
+				c := deletePrefixCommand(folder)
+				c.ByKey = "app"
+				return resultVersion(m.mustApply(c))
+			}
+			runs := func(job protocol.Version) bool {
+				return m.mustApply(prefixStepCommand(job, "", 10)).GetPrefixStep().GetEnded() > 0
+			}
+			earlier := begin("earlier/")
+			m.mustApply(map[string]*record.Command{
+				"rotated":               rotate(&record.RotateKey{}),
+				"rotated at the source": rotate(&record.RotateKey{FollowsSource: true}),
+				"declared anew":         importKeyCommand(&record.ImportKey{Id: "app", Grants: grantsPB("all:limits"), IfVersion: created}),
+				"kept for a while":      rotate(&record.RotateKey{KeepOldMs: 1000}),
+			}[what])
+			later := begin("later/")
+			if got, want := runs(earlier), !revokes || level < 10; got != want {
+				t.Errorf("level %d, a secret that is %s: its job runs: %v", level, what, got)
+			}
+			if !runs(later) {
+				t.Errorf("level %d, a secret that is %s: a later job is canceled", level, what)
+			}
+		}
+	}
+}
+
 func TestIdentitySessionsStayEnded(t *testing.T) {
 	m := machineWithStaff(t)
 	issued := m.Version()

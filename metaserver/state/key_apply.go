@@ -204,7 +204,7 @@ func (a *applier) dueAfter(ms uint64) (unixMs, elapsedMs int64) {
 
 // rotateKey gives a key a new secret. The current secret stays valid for the given time, so that programs can switch
 // one by one, and any older secret is revoked. If the current secret is revoked at once, it may have been stolen, so
-// the join tokens created with the key are revoked too.
+// the join tokens created with the key are revoked too, and its jobs are canceled.
 func (a *applier) rotateKey(q *record.RotateKey) *record.Result {
 	key, row := keyClientKey(q.Id), &record.Key{}
 	if !a.load(key, row) {
@@ -222,6 +222,7 @@ func (a *applier) rotateKey(q *record.RotateKey) *record.Result {
 		row.OldDueUnixMs, row.OldDueElapsedMs = a.dueAfter(q.KeepOldMs)
 	} else {
 		a.removeJoinTokens(func(t *record.JoinToken) bool { return t.MadeWith == q.Id })
+		a.noteSecretRevoked(row, a.nextVersion())
 	}
 	row.Sealed, row.RightsKeptSince = q.Sealed, nil
 	a.cluster.KeyEnded = VersionToPB(a.takeVersion())
@@ -235,6 +236,13 @@ func (a *applier) rotateKey(q *record.RotateKey) *record.Result {
 	a.store(key, row)
 	a.auditKeyOf(pb.AuditKind_AUDIT_KIND_KEY_ROTATED, q.Id, row)
 	return a.success()
+}
+
+// noteSecretRevoked makes admitStep cancel the jobs that the key has begun before the version at.
+func (a *applier) noteSecretRevoked(row *record.Key, at *pb.Version) {
+	if a.level() >= 10 {
+		row.SecretRevoked = at
+	}
 }
 
 // removeKey revokes a key, and the join tokens that were created with it.

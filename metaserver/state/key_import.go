@@ -77,8 +77,8 @@ func (a *applier) importKey(q *record.ImportKey) *record.Result {
 	return a.addKey(q.Id, row, q.KeepMs, pb.AuditKind_AUDIT_KIND_KEY_IMPORTED)
 }
 
-// changeKey applies an import to an existing key. If the key loses a grant, changes owner, or gets a policy that may
-// allow less, its join tokens are revoked and its prefix jobs canceled (admitStep), as at a revocation.
+// changeKey applies an import to an existing key. If the key loses a grant, changes owner, or gets a new secret or a
+// policy that may allow less, its join tokens are revoked and its prefix jobs canceled (admitStep), as at a revocation.
 func (a *applier) changeKey(q *record.ImportKey, row *record.Key) *record.Result {
 	a.noteFormerSecrets(row)
 	grants := a.readGrants(q.Grants)
@@ -109,6 +109,7 @@ func (a *applier) changeKey(q *record.ImportKey, row *record.Key) *record.Result
 	if len(q.Sealed) > 0 {
 		kind = pb.AuditKind_AUDIT_KIND_KEY_IMPORTED
 		a.retireSecret(row)
+		a.noteSecretRevoked(row, row.Version)
 		row.Sealed, row.OldSealed, row.OldDueUnixMs, row.OldDueElapsedMs = q.Sealed, nil, 0, 0
 		a.noteForeignSecrets(q.Id, row)
 		a.noteMakers(q.Id, row)

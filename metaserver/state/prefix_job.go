@@ -123,9 +123,7 @@ func (a *applier) admitStep(begun protocol.Version) *record.PrefixJob {
 	if IsPrefixJobPaused(a.cluster, begun) || !a.load(keyPrefixJob(begun), job) || job.State != record.PrefixJob_RUNNING {
 		return nil
 	}
-	// Cancel the job if its access key was revoked, even if a key with the same id was created since: that key may have
-	// other permissions.
-	if key := (&record.Key{}); job.ByKey != "" && (!a.load(keyClientKey(job.ByKey), key) || begun.Less(VersionFromPB(key.Created))) {
+	if job.ByKey != "" && a.isKeyRevokedSince(job.ByKey, begun) {
 		a.cancelRunningJob(job) // if there is no room, the next step does it
 		return nil
 	}
@@ -140,6 +138,13 @@ func (a *applier) admitStep(begun protocol.Version) *record.PrefixJob {
 	}
 	a.asked.jobSender = job.Sender
 	return job
+}
+
+// isKeyRevokedSince reports whether an access key or its secret was revoked after a version. That holds even if a key
+// with the same id was created since, because that key may have other permissions.
+func (a *applier) isKeyRevokedSince(id string, since protocol.Version) bool {
+	key := &record.Key{}
+	return !a.load(keyClientKey(id), key) || since.Less(VersionFromPB(key.Created)) || since.Less(VersionFromPB(key.SecretRevoked))
 }
 
 // mustKeep reports whether an object was written after the job began.

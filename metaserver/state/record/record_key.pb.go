@@ -485,8 +485,10 @@ type AccessCheck struct {
 	// The items of a delete that are not allowed, by index and in ascending order.
 	RefusedItems []uint32 `protobuf:"varint,6,rep,packed,name=refused_items,json=refusedItems,proto3" json:"refused_items,omitempty"`
 	// From feature level 5 on: a policy denies that the command or its job stores objects with SSE-C, or without it.
-	DeniesSsec    bool `protobuf:"varint,680,opt,name=denies_ssec,json=deniesSsec,proto3" json:"denies_ssec,omitempty"`
-	RequiresSsec  bool `protobuf:"varint,681,opt,name=requires_ssec,json=requiresSsec,proto3" json:"requires_ssec,omitempty"`
+	DeniesSsec   bool `protobuf:"varint,680,opt,name=denies_ssec,json=deniesSsec,proto3" json:"denies_ssec,omitempty"`
+	RequiresSsec bool `protobuf:"varint,681,opt,name=requires_ssec,json=requiresSsec,proto3" json:"requires_ssec,omitempty"`
+	// From feature level 10 on: the object in the trash whose tags and ACL were read for an undelete; zero: there was none.
+	Trashed       *pb.Version `protobuf:"bytes,1312,opt,name=trashed,proto3" json:"trashed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -575,6 +577,13 @@ func (x *AccessCheck) GetRequiresSsec() bool {
 		return x.RequiresSsec
 	}
 	return false
+}
+
+func (x *AccessCheck) GetTrashed() *pb.Version {
+	if x != nil {
+		return x.Trashed
+	}
+	return nil
 }
 
 type CheckedObject struct {
@@ -968,6 +977,8 @@ type Key struct {
 	FormerSealed [][]byte `protobuf:"bytes,1310,rep,name=former_sealed,json=formerSealed,proto3" json:"former_sealed,omitempty"`
 	// Whether that list has them all. Not set: the key has not changed at feature level 10.
 	HasAllFormer *bool `protobuf:"varint,1311,opt,name=has_all_former,json=hasAllFormer,proto3,oneof" json:"has_all_former,omitempty"`
+	// From feature level 10 on: when its secret was last replaced without a grace period. Earlier jobs are canceled.
+	SecretRevoked *pb.Version `protobuf:"bytes,1312,opt,name=secret_revoked,json=secretRevoked,proto3" json:"secret_revoked,omitempty"`
 	// From feature level 10 on, as in KeyInfo.
 	Bindings      *pb.Bindings `protobuf:"bytes,1330,opt,name=bindings,proto3" json:"bindings,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1179,6 +1190,13 @@ func (x *Key) GetHasAllFormer() bool {
 	return false
 }
 
+func (x *Key) GetSecretRevoked() *pb.Version {
+	if x != nil {
+		return x.SecretRevoked
+	}
+	return nil
+}
+
 func (x *Key) GetBindings() *pb.Bindings {
 	if x != nil {
 		return x.Bindings
@@ -1286,7 +1304,7 @@ const file_record_key_proto_rawDesc = "" +
 	"\x03row\x18\x02 \x01(\v2\x1c.ashlar.record.v1.StandbyKeyR\x03row\";\n" +
 	"\rNoteKeyExport\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
-	"\bto_files\x18\xf8\x05 \x01(\bR\atoFiles\"\xc2\x02\n" +
+	"\bto_files\x18\xf8\x05 \x01(\bR\atoFiles\"\xf1\x02\n" +
 	"\vAccessCheck\x12\"\n" +
 	"\x02at\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x02at\x12\x18\n" +
 	"\abuckets\x18\x02 \x03(\tR\abuckets\x129\n" +
@@ -1296,7 +1314,9 @@ const file_record_key_proto_rawDesc = "" +
 	"\rrefused_items\x18\x06 \x03(\rR\frefusedItems\x12 \n" +
 	"\vdenies_ssec\x18\xa8\x05 \x01(\bR\n" +
 	"deniesSsec\x12$\n" +
-	"\rrequires_ssec\x18\xa9\x05 \x01(\bR\frequiresSsecB\x0f\n" +
+	"\rrequires_ssec\x18\xa9\x05 \x01(\bR\frequiresSsec\x12-\n" +
+	"\atrashed\x18\xa0\n" +
+	" \x01(\v2\x12.ashlar.v1.VersionR\atrashedB\x0f\n" +
 	"\r_object_owner\"t\n" +
 	"\rCheckedObject\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
@@ -1324,7 +1344,7 @@ const file_record_key_proto_rawDesc = "" +
 	"\x06KeyUse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12 \n" +
 	"\fused_unix_ms\x18\x02 \x01(\x03R\n" +
-	"usedUnixMs\"\xef\a\n" +
+	"usedUnixMs\"\xab\b\n" +
 	"\x03Key\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12(\n" +
 	"\x06grants\x18\x02 \x03(\v2\x10.ashlar.v1.GrantR\x06grants\x12\x16\n" +
@@ -1357,7 +1377,9 @@ const file_record_key_proto_rawDesc = "" +
 	"\rformer_sealed\x18\x9e\n" +
 	" \x03(\fR\fformerSealed\x12*\n" +
 	"\x0ehas_all_former\x18\x9f\n" +
-	" \x01(\bH\x00R\fhasAllFormer\x88\x01\x01\x120\n" +
+	" \x01(\bH\x00R\fhasAllFormer\x88\x01\x01\x12:\n" +
+	"\x0esecret_revoked\x18\xa0\n" +
+	" \x01(\v2\x12.ashlar.v1.VersionR\rsecretRevoked\x120\n" +
 	"\bbindings\x18\xb2\n" +
 	" \x01(\v2\x13.ashlar.v1.BindingsR\bbindingsB\x11\n" +
 	"\x0f_has_all_former\"B\n" +
@@ -1408,21 +1430,23 @@ var file_record_key_proto_depIdxs = []int32{
 	2,  // 6: ashlar.record.v1.PutStandbyKey.row:type_name -> ashlar.record.v1.StandbyKey
 	16, // 7: ashlar.record.v1.AccessCheck.at:type_name -> ashlar.v1.Version
 	6,  // 8: ashlar.record.v1.AccessCheck.objects:type_name -> ashlar.record.v1.CheckedObject
-	16, // 9: ashlar.record.v1.RotateKey.if_version:type_name -> ashlar.v1.Version
-	15, // 10: ashlar.record.v1.BindKey.bindings:type_name -> ashlar.v1.Bindings
-	11, // 11: ashlar.record.v1.NoteKeyUses.uses:type_name -> ashlar.record.v1.KeyUse
-	14, // 12: ashlar.record.v1.Key.grants:type_name -> ashlar.v1.Grant
-	16, // 13: ashlar.record.v1.Key.version:type_name -> ashlar.v1.Version
-	16, // 14: ashlar.record.v1.Key.created:type_name -> ashlar.v1.Version
-	16, // 15: ashlar.record.v1.Key.rights_kept_since:type_name -> ashlar.v1.Version
-	13, // 16: ashlar.record.v1.Key.makers:type_name -> ashlar.record.v1.KeyMakers
-	13, // 17: ashlar.record.v1.Key.old_makers:type_name -> ashlar.record.v1.KeyMakers
-	15, // 18: ashlar.record.v1.Key.bindings:type_name -> ashlar.v1.Bindings
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	16, // 9: ashlar.record.v1.AccessCheck.trashed:type_name -> ashlar.v1.Version
+	16, // 10: ashlar.record.v1.RotateKey.if_version:type_name -> ashlar.v1.Version
+	15, // 11: ashlar.record.v1.BindKey.bindings:type_name -> ashlar.v1.Bindings
+	11, // 12: ashlar.record.v1.NoteKeyUses.uses:type_name -> ashlar.record.v1.KeyUse
+	14, // 13: ashlar.record.v1.Key.grants:type_name -> ashlar.v1.Grant
+	16, // 14: ashlar.record.v1.Key.version:type_name -> ashlar.v1.Version
+	16, // 15: ashlar.record.v1.Key.created:type_name -> ashlar.v1.Version
+	16, // 16: ashlar.record.v1.Key.rights_kept_since:type_name -> ashlar.v1.Version
+	13, // 17: ashlar.record.v1.Key.makers:type_name -> ashlar.record.v1.KeyMakers
+	13, // 18: ashlar.record.v1.Key.old_makers:type_name -> ashlar.record.v1.KeyMakers
+	16, // 19: ashlar.record.v1.Key.secret_revoked:type_name -> ashlar.v1.Version
+	15, // 20: ashlar.record.v1.Key.bindings:type_name -> ashlar.v1.Bindings
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_record_key_proto_init() }

@@ -572,6 +572,30 @@ func (m *AccessCheck) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Trashed != nil {
+		if vtmsg, ok := interface{}(m.Trashed).(interface {
+			MarshalToSizedBufferVT([]byte) (int, error)
+		}); ok {
+			size, err := vtmsg.MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		} else {
+			encoded, err := proto.Marshal(m.Trashed)
+			if err != nil {
+				return 0, err
+			}
+			i -= len(encoded)
+			copy(dAtA[i:], encoded)
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(encoded)))
+		}
+		i--
+		dAtA[i] = 0x52
+		i--
+		dAtA[i] = 0x82
+	}
 	if m.RequiresSsec {
 		i--
 		if m.RequiresSsec {
@@ -1083,6 +1107,30 @@ func (m *Key) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		dAtA[i] = 0x53
 		i--
 		dAtA[i] = 0x92
+	}
+	if m.SecretRevoked != nil {
+		if vtmsg, ok := interface{}(m.SecretRevoked).(interface {
+			MarshalToSizedBufferVT([]byte) (int, error)
+		}); ok {
+			size, err := vtmsg.MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		} else {
+			encoded, err := proto.Marshal(m.SecretRevoked)
+			if err != nil {
+				return 0, err
+			}
+			i -= len(encoded)
+			copy(dAtA[i:], encoded)
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(encoded)))
+		}
+		i--
+		dAtA[i] = 0x52
+		i--
+		dAtA[i] = 0x82
 	}
 	if m.HasAllFormer != nil {
 		i--
@@ -1670,6 +1718,16 @@ func (m *AccessCheck) SizeVT() (n int) {
 	if m.RequiresSsec {
 		n += 3
 	}
+	if m.Trashed != nil {
+		if size, ok := interface{}(m.Trashed).(interface {
+			SizeVT() int
+		}); ok {
+			l = size.SizeVT()
+		} else {
+			l = proto.Size(m.Trashed)
+		}
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1928,6 +1986,16 @@ func (m *Key) SizeVT() (n int) {
 	}
 	if m.HasAllFormer != nil {
 		n += 3
+	}
+	if m.SecretRevoked != nil {
+		if size, ok := interface{}(m.SecretRevoked).(interface {
+			SizeVT() int
+		}); ok {
+			l = size.SizeVT()
+		} else {
+			l = proto.Size(m.SecretRevoked)
+		}
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	if m.Bindings != nil {
 		if size, ok := interface{}(m.Bindings).(interface {
@@ -3545,6 +3613,50 @@ func (m *AccessCheck) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				}
 			}
 			m.RequiresSsec = bool(v != 0)
+		case 1312:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Trashed", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if m.Trashed == nil {
+				m.Trashed = &pb.Version{}
+			}
+			if unmarshal, ok := interface{}(m.Trashed).(interface {
+				UnmarshalVT([]byte) error
+			}); ok {
+				if err := unmarshal.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				if err := proto.Unmarshal(dAtA[iNdEx:postIndex], m.Trashed); err != nil {
+					return err
+				}
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -5145,6 +5257,50 @@ func (m *Key) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 			}
 			b := bool(v != 0)
 			m.HasAllFormer = &b
+		case 1312:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SecretRevoked", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if m.SecretRevoked == nil {
+				m.SecretRevoked = &pb.Version{}
+			}
+			if unmarshal, ok := interface{}(m.SecretRevoked).(interface {
+				UnmarshalVT([]byte) error
+			}); ok {
+				if err := unmarshal.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				if err := proto.Unmarshal(dAtA[iNdEx:postIndex], m.SecretRevoked); err != nil {
+					return err
+				}
+			}
+			iNdEx = postIndex
 		case 1330:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Bindings", wireType)
