@@ -45,7 +45,7 @@ func TestStoredRoleThatAdmitsStrangers(t *testing.T) {
 			second.Run("role", "create", "release", "--trust", document(idleTrust))
 		}
 		second.Run("replicate", "--keys", "--from-login", login, "--from-key", filepath.Join(s.Dir, "site.key"))
-		if out := second.Run("replicate", "promote", "--all", "--overwrite"); !strings.Contains(out, "admits other organizations") {
+		if out := second.Run("replicate", "promote", "--all", "--overwrite"); !strings.Contains(out, "admits other organizations, and so has no effect") {
 			t.Errorf("the promotion says %s", out)
 		}
 	}

@@ -100,6 +100,10 @@ func (c *stsCall) planWebSession(r state.Reader, q *sessionRequest, provider sta
 	if err != nil {
 		return nil, err
 	}
+	if role.Trust.AdmitsStrangers() {
+		refusal = protocol.RefusedGrant.Errorf("%s. A statement that would admit other organizations has no effect; "+
+			"name yours in a condition on the claim sub, and store that with `ashlar role set --trust`", refusal.Detail)
+	}
 	// An unverified email address can match a Deny, but not an Allow.
 	for _, claims := range []map[string][]string{who.Claims, verified} {
 		web := &access.WebIdentity{Owner: provider.GetOwner(), Issuer: provider.GetProvider().GetIssuer()}

@@ -62,9 +62,11 @@ func DecideAssume(p *Principal, role *Role, facts Facts) Decision {
 }
 
 // findTrust returns the first Allow statement of the role's trust policy that names the caller and matches the request.
+// It skips one that admits strangers, which only an earlier release can have stored.
 func (e *evaluation) findTrust(isCaller func(principalName) bool) *Statement {
 	for i := range e.role.Trust.all() {
-		if s := &e.role.Trust.statements[i]; !s.Denies && slices.ContainsFunc(s.principals, isCaller) && e.matches(s) {
+		s := &e.role.Trust.statements[i]
+		if !s.Denies && slices.ContainsFunc(s.principals, isCaller) && e.matches(s) && !s.admitsStrangers() {
 			return s
 		}
 	}

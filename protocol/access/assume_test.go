@@ -87,6 +87,9 @@ func TestWhichWebIdentityMayAssumeARole(t *testing.T) {
 		{"everybody", ours, roleOf("acme", `'Effect':'Allow','Action':'sts:*','Principal':'*'`), false},
 		{"a Deny for everybody", ours, roleOf("acme", bySubject, `'Effect':'Deny','Action':'sts:*','Principal':'*'`), false},
 		{"a Deny by a claim", ours, roleOf("acme", bySubject, when(strings.Replace(trustWeb, "Allow", "Deny", 1), "StringEquals", issuer+":groups", "a")), false},
+		{"a stored policy without a condition", ours, roleOf("acme", trustWeb), false},
+		{"a stored policy for every repository", ours, roleOf("acme", when(trustWeb, "StringLike", issuer+":sub", "repo:*:ref:main")), false},
+		{"the subject beside such a statement", ours, roleOf("acme", trustWeb, bySubject), true},
 		{"an unreadable policy", ours, &Role{Owner: "acme", Trust: DenyAll()}, false},
 	} {
 		if d := DecideWebIdentity(c.w, c.role, Facts{{"jwt:email", "forged@acme.example"}}); d.Allowed != c.allowed {

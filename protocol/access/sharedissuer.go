@@ -68,8 +68,8 @@ var (
 	subjectLabels = []string{"repo:", "project_path:", "organization:", "owner:"}
 )
 
-// AdmitsStrangers reports whether a trust policy accepts an OIDC provider's tokens without restricting their subject.
-// Check rejects such a policy, but earlier releases have stored some.
+// AdmitsStrangers reports whether a trust policy names an OIDC provider without restricting the subject of its tokens.
+// Check rejects such a policy. Earlier releases have stored some, and those statements allow nothing.
 func (p *Policy) AdmitsStrangers() bool {
 	return slices.ContainsFunc(p.all(), func(s Statement) bool { return s.admitsStrangers() })
 }

@@ -7,10 +7,10 @@ func (j *judge) judgeRoles() {
 	if len(j.OpenRoles) > 0 {
 		next := steps{
 			advice.Read("name your organization or repository in a condition on the claim sub, and store that with `ashlar role set --trust`"),
-			advice.Read("then end the sessions of each role with `ashlar session revoke`"),
+			advice.Read("then end the sessions that an earlier release has issued for each role with `ashlar session revoke`"),
 		}
 		j.add(advice.RoleAdmitsStrangers, "", next,
-			"third parties with a token of the same provider, such as other repositories on GitHub, can assume these roles: %s",
+			"a statement that would admit third parties, such as other repositories on GitHub, has no effect in the trust policies of these roles: %s",
 			nameSome(j.OpenRoles, maxNamed))
 	}
 	if len(j.RolesWithoutProvider) > 0 {

@@ -212,7 +212,7 @@ func (m *identityPromotion) promote(ctx context.Context, x *pb.Identity) (outcom
 		why = fmt.Sprintf("sign-ins need `ashlar provider set %s --client-secret-file FILE`", x.GetName())
 	}
 	if trust, err := access.ParseTrustPolicy([]byte(x.GetTrustPolicy())); err == nil && trust.AdmitsStrangers() {
-		why = fmt.Sprintf("its trust policy admits other organizations, as at the source; name your organization in it with `ashlar role set %s --trust FILE`", x.GetName())
+		why = fmt.Sprintf("a statement of its trust policy admits other organizations, and so has no effect; name your organization in it with `ashlar role set %s --trust FILE`", x.GetName())
 	}
 	if m.DryRun {
 		return outcome, why, nil
