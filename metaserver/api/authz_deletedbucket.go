@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -60,8 +61,29 @@ func needsOfTrashList(d *decider, action access.Action, q *pb.TrashListRequest) 
 
 func needsOfUndelete(d *decider, action access.Action, q *pb.UndeleteRequest) error {
 	return d.inTrash(q.GetBucket(), q.GetFormer(), func() error {
-		return d.withTheirEncryption(func() error { return onObject(d, action, q) })
+		return d.withTheirEncryption(func() error { return d.requireUndelete(requestOn(action, q), q) })
 	})
+}
+
+// requireUndelete authorizes an undelete as a put with the tags and the ACL that the object gets back.
+func (d *decider) requireUndelete(put access.Request, q *pb.UndeleteRequest) error {
+	rules, err := d.rulesOf(put.Bucket)
+	if err != nil {
+		return err
+	}
+	if put.Bucket == protocol.GatewayBucket || !d.hasPolicy(rules.Bucket) {
+		return d.require(put)
+	}
+	trashed, at, err := state.DescribeTrashed(d.view, d.cluster, q)
+	if err != nil {
+		return err
+	}
+	d.check.Trashed = state.VersionToPB(trashed)
+	put.Facts = slices.Concat(access.TagFacts(at.GetTags().GetTags()), d.factsOfACL(at.GetAcl(), rules.Bucket))
+	if err := d.requireIn(rules.Bucket, put); err != nil {
+		return err
+	}
+	return d.requireAttributes(rules.Bucket, put, at)
 }
 
 func (d *decider) inTrash(bucket string, former bool, decide func() error) error {

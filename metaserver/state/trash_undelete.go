@@ -156,6 +156,23 @@ func (a *applier) putBack(v *Stored) (isCurrent bool) {
 	return v.Area == AreaCurrent
 }
 
+// DescribeTrashed returns the version of the object that an undelete would bring back, and the tags and the ACL that it
+// may get back. The version is zero if the undelete would find none.
+func DescribeTrashed(r Reader, cluster *record.Cluster, q *pb.UndeleteRequest) (protocol.Version, *pb.Attributes, error) {
+	a := readingApplier(r, cluster)
+	version, at := a.describeTrashed(q)
+	return version, at, a.err
+}
+
+func (a *applier) describeTrashed(q *pb.UndeleteRequest) (protocol.Version, *pb.Attributes) {
+	trashed, _ := a.findTrashed(q) // undeleteObject reports the error, once the request is authorized.
+	if trashed == nil {
+		return protocol.Version{}, nil
+	}
+	object := trashedObject(trashed)
+	return VersionFromPB(object.Version), a.withoutBlockedGrants(q.Bucket, ownAttributes(object))
+}
+
 // findTrashed returns the requested version of a trashed object, or the newest one of that
 // name. It returns nil if there is none, and LimitExceeded if more than maxFormerScan newer ones
 // belong to other buckets of the same name.
