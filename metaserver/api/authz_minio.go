@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/internal/minio/miniopolicy"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 )
 
@@ -13,6 +14,18 @@ func (d *decider) followsMinIO(policy *access.Policy) bool {
 	c := &d.caller
 	return d.api.hasMinIOAccess(d.cluster) || slices.Contains(c.Facts, miniopolicy.FactOfRules) ||
 		c.Actor != nil && c.Actor.IsFromMinIO || c.IsAnonymous() && policy.ID() == miniopolicy.Imported
+}
+
+// checkImportedPolicyKept refuses to drop an imported policy while only that keeps the public ACLs of objects without
+// effect: MinIO's applications send public-read for data that has always been private.
+func (d *decider) checkImportedPolicyKept(before, after *access.Bucket) error {
+	isDropped := before.Policy.ID() == miniopolicy.Imported && after.Policy.ID() != miniopolicy.Imported
+	ignoresACLs := after.IgnorePublicACLs || after.Ownership == protocol.BucketOwnerEnforced || d.api.hasMinIOAccess(d.cluster)
+	if !isDropped || ignoresACLs {
+		return nil
+	}
+	return protocol.Errorf(protocol.InvalidArgument, "without a policy that has the Id %q, objects with a public ACL would become public; keep that Id, or "+
+		"first set IgnorePublicAcls in the bucket's public access block, for example with `aws s3api put-public-access-block`", miniopolicy.Imported)
 }
 
 // warnOfIgnoredACL logs the first new ACL that --minio-access keeps from giving access. Such an ACL is not refused, because

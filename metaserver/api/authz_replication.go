@@ -42,13 +42,15 @@ func isClusterBucket(b *pb.BucketInfo) bool {
 	return b.GetBucket() == protocol.BackupBucket || b.GetBucket() == protocol.GatewayBucket
 }
 
+// followsSource reports whether a change comes from replication, which gives a bucket the rules of its source.
+func followsSource(c *pb.BucketChange) bool {
+	return slices.ContainsFunc(c.GetSettings(), func(s *pb.BucketSetting) bool { return s.GetKind() == pb.SettingKind_SETTING_KIND_STANDBY })
+}
+
 // admitOlderRules applies when a standby replica of a bucket is promoted. It allows a policy or ACL to be stored
 // together with a setting that would normally reject it, because in the source bucket the policy or ACL may predate
 // that setting.
 func admitOlderRules(after *access.Bucket, c *pb.BucketChange) {
-	if !slices.ContainsFunc(c.GetSettings(), func(s *pb.BucketSetting) bool { return s.GetKind() == pb.SettingKind_SETTING_KIND_STANDBY }) {
-		return
-	}
 	if slices.ContainsFunc(c.GetSettings(), isStored(pb.SettingKind_SETTING_KIND_PUBLIC_ACCESS_BLOCK)) {
 		after.BlockPublicACLs, after.BlockPublicPolicy = false, false
 	}

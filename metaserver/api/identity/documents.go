@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/minio/miniopolicy"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/api/oidc"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -40,25 +41,44 @@ func (m manager) checkTrustPolicy(r state.Reader, role *pb.Identity) error {
 	if err != nil {
 		return err
 	}
-	if m.isOperator && policy.AdmitsStrangers() {
-		if found, err := hasStandbyCopy(r, role); found || err != nil {
+	if policy.AdmitsStrangers() {
+		if found, err := m.promotes(r, role); found || err != nil {
 			return err
 		}
 	}
 	return policy.Check()
 }
 
-// hasStandbyCopy reports whether a role with this name and trust policy was replicated from another cluster and awaits
-// a failover.
-func hasStandbyCopy(r state.Reader, role *pb.Identity) (bool, error) {
-	isCopy := func(s *pb.StandbyKey) bool {
-		x := s.GetIdentity()
-		return x.GetOwner() == role.Owner && x.GetName() == role.Name && x.GetTrustPolicy() == role.TrustPolicy
+// checkMarkKept refuses a new description that would end MinIO's rules for a user as a side effect.
+func (m manager) checkMarkKept(r state.Reader, old, x *pb.Identity) error {
+	isMarked := x.Kind == identities.User && miniopolicy.IsMark(old.GetDescription())
+	isMeant := x.Description == old.GetDescription() || x.Description == miniopolicy.Imported || x.Description == miniopolicy.Exempt
+	if !isMarked || isMeant {
+		return nil
 	}
-	if row, err := state.FindStandbyKey(r, identities.StandbyID(role.Id)); err == nil && isCopy(row.Standby) {
+	if found, err := m.promotes(r, x); found || err != nil {
+		return err
+	}
+	return protocol.Errorf(protocol.InvalidArgument,
+		"the description %q restricts the %s by MinIO's rules, so another one could widen its access; if you want that, first set the description %q",
+		old.Description, identities.Title(old), miniopolicy.Exempt)
+}
+
+// promotes reports whether an operator stores x with the trust policy and the description that were replicated from
+// another cluster for a failover.
+func (m manager) promotes(r state.Reader, x *pb.Identity) (bool, error) {
+	if !m.isOperator {
+		return false, nil
+	}
+	isCopy := func(s *pb.StandbyKey) bool {
+		theirs := s.GetIdentity()
+		return theirs.GetKind() == x.Kind && theirs.GetOwner() == x.Owner && theirs.GetName() == x.Name &&
+			theirs.GetTrustPolicy() == x.TrustPolicy && theirs.GetDescription() == x.Description
+	}
+	if row, err := state.FindStandbyKey(r, identities.StandbyID(x.Id)); err == nil && isCopy(row.Standby) {
 		return true, nil
 	}
-	// Search all replicated identities: a role gets a different id in this cluster if it replaces a local role.
+	// Search all replicated identities: one gets a different id in this cluster if it replaces a local one.
 	for q := (&pb.KeyStandbyListRequest{After: identities.StandbyID("")}); ; {
 		page, err := state.ListStandbyKeys(r, q)
 		if err != nil {

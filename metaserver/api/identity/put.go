@@ -171,7 +171,7 @@ func (v *Verbs) checkPut(m manager, r state.Reader, q *pb.IdentityPutRequest, pu
 	if err := state.Validate(&record.Command{Body: &record.Command_PutIdentity{PutIdentity: put}}); err != nil {
 		return err
 	}
-	if err := m.checkDocuments(r, old.Identity, x); err != nil {
+	if err := cmp.Or(m.checkDocuments(r, old.Identity, x), m.checkMarkKept(r, old.Identity, x)); err != nil {
 		return err
 	}
 	if put.SealedSecret, err = v.sealClientSecret(q.ClientSecret, old, x.Provider); err != nil {

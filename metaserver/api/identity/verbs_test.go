@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/minio/miniopolicy"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -417,4 +418,18 @@ func TestAnOwnerCannotUndoWhatAnOperatorHasDisabled(t *testing.T) {
 	}
 	w.want(protocol.Unauthorized, w.edit(w.acme, ann, func(x *pb.Identity) { x.Name = "former" }))
 	w.want(protocol.Unauthorized, errOf(w.Delete(w.acme, &pb.IdentityDeleteRequest{Identity: ann})))
+}
+
+func TestDescriptionEndsMinIORulesOnlyOnPurpose(t *testing.T) {
+	for _, mark := range []string{miniopolicy.Imported, miniopolicy.Administered} {
+		w := newWorld(t)
+		ann := w.create(w.operator, &pb.Identity{Kind: identities.User, Name: "ann", Description: mark})
+		describe := func(text string) error { return w.edit(w.operator, ann, func(x *pb.Identity) { x.Description = text }) }
+		for _, text := range []string{"first floor", mark + ", first floor", ""} {
+			w.want(protocol.InvalidArgument, describe(text))
+		}
+		w.want(0, w.edit(w.operator, ann, func(x *pb.Identity) { x.Disabled = true }))
+		w.want(0, describe(miniopolicy.Exempt))
+		w.want(0, describe("first floor"))
+	}
 }

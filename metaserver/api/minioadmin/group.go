@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/minio/miniopolicy"
 	"github.com/ashlar/ashlar/internal/s3/awsquery"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -57,7 +58,7 @@ func updateGroup(r *request) (any, error) {
 
 func (r *request) addMembers(name string, users []*pb.IdentityRef) error {
 	group, err := r.findOrCreate(&pb.Identity{Kind: identities.Group, Name: name})
-	if err == nil && group.Disabled && isFromMinIO(group) { // An imported group does not have disabledPolicy yet.
+	if err == nil && group.Disabled && miniopolicy.IsMark(group.Description) { // An imported group does not have disabledPolicy yet.
 		err = r.setGroupDisabled(group, true)
 	}
 	if err != nil {

@@ -5,15 +5,13 @@ import (
 	"encoding/json"
 	"net/http"
 
+	"github.com/ashlar/ashlar/internal/minio/miniopolicy"
 	"github.com/ashlar/ashlar/internal/s3/awsquery"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
-
-// description marks the identities that were created through the MinIO admin API.
-const description = "created with mc admin"
 
 // maxListSize bounds a listing, in bytes. MinIO's listings have no pages.
 const maxListSize = protocol.MaxMetaAnswer * 3 / 4
@@ -50,7 +48,7 @@ func (r *request) findOrCreate(x *pb.Identity) (*pb.Identity, error) {
 	if found, err := r.lookUp(x.Kind, x.Name); found != nil || err != nil {
 		return found, err
 	}
-	x.Owner, x.Description = r.Caller.Owner, description
+	x.Owner, x.Description = r.Caller.Owner, miniopolicy.Administered
 	if err := r.restrict(x); err != nil {
 		return nil, err
 	}

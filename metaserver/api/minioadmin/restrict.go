@@ -9,16 +9,10 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// isFromMinIO reports whether x was created through the MinIO admin API or imported from MinIO. Other identities keep
-// Ashlar's semantics.
-func isFromMinIO(x *pb.Identity) bool {
-	return x.Description == description || x.Description == miniopolicy.Imported
-}
-
 // restrict gives a MinIO user the restricting inline policies that an import from MinIO would derive from the user's
 // current policies.
 func (r *request) restrict(x *pb.Identity) error {
-	if x.Kind != identities.User || !isFromMinIO(x) {
+	if x.Kind != identities.User || !miniopolicy.IsMark(x.Description) {
 		return nil
 	}
 	names := slices.Clone(x.Attached)

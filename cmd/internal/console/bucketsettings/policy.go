@@ -7,7 +7,6 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/internal/setup/apply"
-	"github.com/ashlar/ashlar/internal/minio/miniopolicy"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -63,7 +62,7 @@ func savePolicy(r *web.Request) error {
 	case isPublic(text, r.PathValue("bucket")) && !r.PostForm.Has("public"):
 		return protocol.Errorf(protocol.InvalidArgument, "this policy gives access to anybody, also without a key; if you want that, check Allow public access")
 	}
-	if err := replacePolicy(r, text); err != nil {
+	if err := replace(r, client.PolicySetting(text)); err != nil {
 		return err
 	}
 	toast := "Saved the policy"
@@ -73,33 +72,8 @@ func savePolicy(r *web.Request) error {
 	return finish(r, "#policy", toast)
 }
 
-func isImported(text, bucket string) bool {
-	policy, err := access.ParseBucketPolicy([]byte(text), bucket)
-	return err == nil && policy.ID() == miniopolicy.Imported
-}
-
-// replacePolicy stores a policy, or none if text is empty. It refuses to drop one that keeps the public ACLs of objects
-// without effect: MinIO's applications send public-read for data that has always been private.
-func replacePolicy(r *web.Request, text string) error {
-	stored, err := ifReadable(readPolicy(r))
-	if err != nil {
-		return err
-	}
-	dropsImported := stored != nil && isImported(stored.Text, stored.Bucket) && !isImported(text, stored.Bucket)
-	if !dropsImported || r.ReadPublicAccess(stored.Bucket).IgnoresACLs {
-		return replace(r, client.PolicySetting(text))
-	}
-	if text != "" {
-		if _, err := access.ParseBucketPolicy([]byte(text), stored.Bucket); err != nil {
-			return err
-		}
-	}
-	return protocol.Errorf(protocol.InvalidArgument, "without a policy that has the Id %q, objects with a public ACL would become public; "+
-		"first set IgnorePublicAcls in the bucket's public access block, for example with `aws s3api put-public-access-block`", miniopolicy.Imported)
-}
-
 func removePolicy(r *web.Request) error {
-	if err := replacePolicy(r, ""); err != nil {
+	if err := replace(r, client.PolicySetting("")); err != nil {
 		return err
 	}
 	return finish(r, "#policy", "Removed the policy")

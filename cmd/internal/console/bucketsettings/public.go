@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/protocol"
@@ -209,7 +210,7 @@ func savePublicReading(r *web.Request) error {
 		reading.Folders = folders
 		text, err := reading.encode()
 		if err == nil {
-			err = replacePolicy(r, text)
+			err = replace(r, client.PolicySetting(text))
 		}
 		if err != nil {
 			return err

@@ -23,8 +23,6 @@ type PublicAccess struct {
 	Unknown string
 	// ByACL is set if the bucket's ACL makes it public, and byPolicy if its policy does.
 	ByACL, byPolicy bool
-	// IgnoresACLs is set if a setting keeps all public ACLs without effect, also those of objects.
-	IgnoresACLs bool
 }
 
 // FindPublicAccess describes a bucket from a listing. It calls the cluster at most once, and not at all if this sign-in
@@ -42,7 +40,7 @@ func (r *Request) ReadPublicAccess(bucket string) PublicAccess {
 // dropIgnoredACL applies --minio-access. The result is not cached, because that flag changes no bucket's version.
 func (r *Request) dropIgnoredACL(stored PublicAccess) PublicAccess {
 	if r.signIn.checked.Load().GetMinioAccess() {
-		stored.IsPublic, stored.ByACL, stored.IgnoresACLs = stored.byPolicy, false, true
+		stored.IsPublic, stored.ByACL = stored.byPolicy, false
 	}
 	return stored
 }
@@ -83,7 +81,7 @@ func evaluateAccess(b client.Bucket) PublicAccess {
 	if err != nil {
 		return PublicAccess{Unknown: DescribeError(err)}
 	}
-	return PublicAccess{IsPublic: v.ByPolicy || v.ByACL, ByACL: v.ByACL, byPolicy: v.ByPolicy, IgnoresACLs: v.IgnoresACLs}
+	return PublicAccess{IsPublic: v.ByPolicy || v.ByACL, ByACL: v.ByACL, byPolicy: v.ByPolicy}
 }
 
 // accessCache belongs to one sign-in, because users may read the settings of different buckets. Every change of a setting
