@@ -37,7 +37,7 @@ const (
 // passKeys holds the keys for access tokens and write acknowledgements, as last fetched from the metaservers. It is
 // immutable.
 type passKeys struct {
-	// node verifies access tokens and authenticates write acknowledgements. It is nil if some metaservers have no keys.
+	// node verifies access tokens and authenticates write acknowledgements. It is nil until the metaservers have keys.
 	node *access.NodeKeys
 	// checksummer computes shard checksums with the same keys as the field node.
 	checksummer *parity.Checksummer
@@ -107,10 +107,10 @@ func readPass(ctx *fasthttp.RequestCtx) string {
 	return string(pass)
 }
 
-// learnKeys asks all metaservers for the access token keys of the node that is registered as m. The node uses keys only
-// if every responding metaserver has them, because one without keys could not issue tokens to its clients. If all
-// requests fail, the keys stay unchanged, and the error is that of the last metaserver, or a refusal of the
-// certificate.
+// learnKeys asks all metaservers for the access token keys of the node that is registered as m. A node that runs
+// without keys waits until every responding metaserver has them, because one without keys could not issue tokens to its
+// clients. Otherwise one metaserver is enough, and the node never drops its keys: a missing file must not end the
+// protection. If all requests fail, the error is that of the last metaserver, or a refusal of the certificate.
 func (s *Server) learnKeys(ctx context.Context, client *rpc.Client, m *membership) (failed error) {
 	if s.cfg.trust == nil {
 		return nil
@@ -151,10 +151,11 @@ func (s *Server) learnKeys(ctx context.Context, client *rpc.Client, m *membershi
 	if learned == nil && !lacked {
 		return failed
 	}
-	if lacked {
-		learned = nil
+	old := s.keys.Load()
+	isRenewal := learned != nil && old != nil && old.node != nil
+	if old == nil || isRenewal || !lacked {
+		s.useKeys(learned, parity.NewChecksummer(sent))
 	}
-	s.useKeys(learned, parity.NewChecksummer(sent))
 	return nil
 }
 

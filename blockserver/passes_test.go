@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
@@ -19,8 +20,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust/trusttest"
 )
 
-// TestAsksForPassesWhenAllHaveKeys: while servers are upgraded one by one, clients get no passes from some
-// metaservers. So blockservers ask for passes only after that.
+// TestAsksForPassesWhenAllHaveKeys: while the metaservers get their secret one by one, clients get no passes from some.
+// So a running blockserver asks for passes only after that. From then on, a metaserver without the secret changes nothing.
 func TestAsksForPassesWhenAllHaveKeys(t *testing.T) {
 	t.Parallel()
 	a := trusttest.New(t)
@@ -28,7 +29,6 @@ func TestAsksForPassesWhenAllHaveKeys(t *testing.T) {
 	sent := access.BlockSecret{1}.Keys(protocol.ID{1, 2, 3}, 5).For(7)
 	keys := &pb.NodeKeysAnswer{First: sent.First, Present: sent.Present, PassKeys: sent.Pass, ClaimKeys: sent.Claim}
 	first, second := newTLSRegistrar(t, open(trust.Meta)), newTLSRegistrar(t, open(trust.Meta))
-	first.giveKeys(keys)
 	cfg := configFor(t, first.addr, second.addr)
 	cfg.keysEvery = 10 * time.Millisecond
 	cfg.TLS, cfg.PassNotice = a.Issue(trust.Block), time.Nanosecond
@@ -39,16 +39,42 @@ func TestAsksForPassesWhenAllHaveKeys(t *testing.T) {
 	touch := func() error {
 		return c.Call(t.Context(), n.Addr(), protocol.PathTouch, &pb.TouchRequest{}, &pb.TouchAnswer{})
 	}
+	// The node sends a metaserver's mark back in its next request, when it has acted on the response.
+	var mark uint64
+	give := func(r *registrar, keys *pb.NodeKeysAnswer) {
+		t.Helper()
+		mark++
+		keys = proto.CloneOf(keys)
+		keys.RevokedMark = mark
+		r.giveKeys(keys)
+		wait.Until(t, "the node has the response", func() bool { return r.lastMark.Load() == mark })
+	}
+	none := &pb.NodeKeysAnswer{}
+	give(first, none)
+	give(first, keys)
 	if err := touch(); err != nil || n.Status().GetSealsClaims() {
 		t.Errorf("while one metaserver has no keys: seals %v, %v", n.Status().GetSealsClaims(), err)
 	}
-	second.giveKeys(keys)
-	if !wait.For(func() bool { return n.Status().GetSealsClaims() }) {
-		t.Fatal("the node does not find out that all metaservers have keys")
+	expectRefusal := func(when string) {
+		t.Helper()
+		if err := touch(); protocol.KindOf(err) != protocol.Unauthorized || !strings.Contains(err.Error(), "needs a pass") || !n.Status().GetSealsClaims() {
+			t.Errorf("without a pass, %s: %v", when, err)
+		}
 	}
-	if err := touch(); protocol.KindOf(err) != protocol.Unauthorized || !strings.Contains(err.Error(), "needs a pass") {
-		t.Errorf("without a pass: %v", err)
-	}
+	give(second, keys)
+	expectRefusal("when all metaservers have keys")
+	give(second, none)
+	expectRefusal("when one has lost them")
+	give(first, none)
+	expectRefusal("when all have lost them")
+
+	give(first, keys)
+	cfg = configFor(t, first.addr, second.addr)
+	cfg.TLS = a.Issue(trust.Block)
+	n = startNode(t, cfg)
+	n.waitReady()
+	wait.Until(t, "the new node has asked for keys", func() bool { return n.keys.Load() != nil })
+	expectRefusal("at a node that starts while one has none")
 }
 
 // TestPassNotice: when the metaservers begin to give passes, clients can use a running node without one for a

@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"bytes"
+	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -414,24 +415,28 @@ func TestPutWhileNodesGetKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lacking := (waitForLeader(t, c) + 1) % len(c.Endpoints())
-	secrets := filepath.Join(c.cfg.Dir, fmt.Sprintf("meta-%d", lacking+1), "ashlar-secrets.key")
-	restart := func(change error, seals bool) {
+	restart := func(i int, from, to string) {
 		t.Helper()
-		if err := errors.Join(change, c.KillMetaserver(lacking), c.RestartMetaserver(t.Context(), lacking)); err != nil {
+		secrets := filepath.Join(c.MetaDir(i), "ashlar-secrets.key")
+		if err := errors.Join(os.Rename(secrets+from, secrets+to), c.KillMetaserver(i), c.RestartMetaserver(t.Context(), i)); err != nil {
 			t.Fatal(err)
 		}
+	}
+	waitForSeals := func(seals bool) {
+		t.Helper()
 		for i, s := range c.blockservers() {
 			if !wait.For(func() bool { return s.Status().GetSealsClaims() == seals }) {
 				t.Fatalf("blockserver %d does not hear that the metaservers have keys: %v", i, seals)
 			}
 		}
 	}
-	restart(os.Rename(secrets, secrets+".away"), false)
+	for i := range c.Endpoints() {
+		restart(i, "", ".away")
+	}
 	limited := openTLS(t, c, a.IssueAs(trust.Client, trusttest.Request{URI: "spiffe://test/ashlar/client/" + made.GetKey().GetId()}))
 	// The leader finds out later that the nodes prove their claims now. This commit stores nothing.
 	never := protocol.HashOf([]byte("nobody has this"))
-	asksForProofs := func() bool {
+	commit := func() error {
 		q := &pb.CommitRequest{
 			Bucket: "docs", Name: "mine/none", Size: 15, Digest: never[:], Precondition: &pb.Precondition{Kind: pb.Precondition_IF_VERSION, Version: &pb.Version{Generation: 1, Counter: 1}},
 			Blocks: &pb.Blocks{Hashes: never[:], PlainSizes: []uint32{15}, StoredSizes: []uint32{15}},
@@ -439,11 +444,31 @@ func TestPutWhileNodesGetKeys(t *testing.T) {
 		for i := range c.BlockEndpoints() {
 			q.Claims = append(q.Claims, &pb.Claim{Node: uint32(c.NodeOf(i)), Incarnation: 1, Ack: 1, Generation: 1, Counter: 1})
 		}
-		return protocol.KindOf(limited.Ask(t.Context(), protocol.PathCommit, q, &pb.CommitAnswer{})) == protocol.ClaimsRefused
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		return limited.Ask(ctx, protocol.PathCommit, q, &pb.CommitAnswer{})
+	}
+	if !wait.For(func() bool { return strings.Contains(fmt.Sprint(commit()), "ashlar-secrets.key") }) {
+		t.Errorf("a leader without the secret believes claims, although the blockservers ask for passes: %v", commit())
+	}
+	// Only blockservers that start while no metaserver has the secret do without passes. Then all but one follower get it.
+	for i := range c.BlockEndpoints() {
+		if err := errors.Join(c.KillBlockserver(i), c.RestartBlockserver(t.Context(), i)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	waitForSeals(false)
+	const lacking = 0
+	for i := lacking + 1; i < len(c.Endpoints()); i++ {
+		restart(i, ".away", "")
+	}
+	for waitForLeader(t, c) == lacking {
+		restart(lacking, ".away", ".away")
 	}
 	r := &callingReader{Reader: strings.NewReader(randomText(7, 3<<20)), at: 2 << 20, call: func() {
-		restart(os.Rename(secrets+".away", secrets), true)
-		if !wait.For(asksForProofs) {
+		restart(lacking, ".away", "")
+		waitForSeals(true)
+		if !wait.For(func() bool { return protocol.KindOf(commit()) == protocol.ClaimsRefused }) {
 			t.Error("the leader still believes claims without a proof")
 		}
 	}}

@@ -10,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
+	"github.com/ashlar/ashlar/protocol/trust"
 )
 
 // freshKeys caches the keys that protect block access, with the time at which they were read from the state. keys is
@@ -17,6 +18,8 @@ import (
 type freshKeys struct {
 	keys *access.BlockKeys
 	read time.Time
+	// missing is set if that is because this metaserver lacks the secret file.
+	missing error
 }
 
 // keysFresh is how long the keys are cached. It is much shorter than their rotation period.
@@ -33,8 +36,9 @@ func (a *API) findBlockKeys(ctx context.Context) (*access.BlockKeys, error) {
 	if err != nil && protocol.KindOf(err) != protocol.PreconditionFailed {
 		return nil, err
 	}
+	fresh.missing = err
 	if err != nil && a.blockKeys.Load() == nil {
-		a.cfg.Logger.Warn("blockservers do not require block access tokens (passes), so a client can read each block whose hash it knows", "error", err)
+		a.cfg.Logger.Warn("this metaserver issues no block access tokens (passes); unless another one does, a client can read each block whose hash it knows", "error", err)
 	}
 	if err == nil && sealer.Blocks() != (access.BlockSecret{}) {
 		cluster, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, clusterRow)
@@ -53,6 +57,22 @@ func (a *API) findBlockKeys(ctx context.Context) (*access.BlockKeys, error) {
 	}
 	a.blockKeys.Store(fresh)
 	return fresh.keys, nil
+}
+
+// refuseWithoutSecret fails if blockservers require passes of the client, and this metaserver lacks their secret. It
+// could not check that the client has the blocks that it names.
+func (a *API) refuseWithoutSecret(ctx context.Context) error {
+	fresh := a.blockKeys.Load()
+	if fresh == nil || fresh.missing == nil || rpc.HasRole(ctx, trust.Meta|trust.Block|trust.Admin) {
+		return nil
+	}
+	nodes, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, nodeIDs)
+	for _, node := range nodes {
+		if seen := a.cfg.Observed(node); seen.Reachable && seen.SealsClaims {
+			return protocol.Errorf(protocol.Unavailable, "the blockservers require block access tokens (passes): %v", fresh.missing)
+		}
+	}
+	return err
 }
 
 // nodeIDs returns the ids of the blockservers that were not removed.

@@ -133,8 +133,8 @@ func provesPossession(pass string, h protocol.Hash, holder string, cluster proto
 // that does not name its block.
 func (k *NodeKeys) Admit(pass string, verb Verbs, h protocol.Hash, now time.Time) error {
 	if pass == "" {
-		return protocol.RefusedPass.Errorf("a client needs a pass (block access token) from the metaservers to read or write blocks, in the header %s",
-			protocol.HeaderPass)
+		return protocol.RefusedPass.Errorf("a client needs a pass (block access token) from the metaservers to read or write blocks, in the header %s; "+
+			"if a metaserver issues none, put the cluster's file ashlar-secrets.key into its folder", protocol.HeaderPass)
 	}
 	p, period, ok := readPass(pass, h)
 	if !ok {
