@@ -161,14 +161,18 @@ func testStartGeneration(t *testing.T, g *group) {
 	}
 }
 
-func TestAGenerationStartsBeforeTheBlockservers(t *testing.T) {
+func TestAGenerationWaitsForSilentBlockservers(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, 1, nil)
 	_ = g.registerNode().health.Shutdown(g.context())
 	c := admin.NewClient(g.leader().Cluster())
 	defer c.Close()
-	started, err := c.StartGeneration(g.context(), g.leader().AdminAddr(), admin.StartGeneration{})
-	if err != nil || started.UncheckedNodes != 1 {
+	_, err := c.StartGeneration(g.context(), g.leader().AdminAddr(), admin.StartGeneration{})
+	if protocol.KindOf(err) != protocol.PreconditionFailed || !strings.Contains(err.Error(), "1 blockserver did not respond") {
+		t.Errorf("without a look at the blockserver's backups: %v", err)
+	}
+	started, err := c.StartGeneration(g.context(), g.leader().AdminAddr(), admin.StartGeneration{AcceptLoss: true})
+	if err != nil || started.Generation != 2 {
 		t.Errorf("started %+v, %v", started, err)
 	}
 }

@@ -74,18 +74,23 @@ func askNewestBackups(
 	return newest, silent
 }
 
-// refuseNewerBackup fails if a blockserver has a backup that is newer than this metadata. It returns the nodes that
-// could not tell. They are no reason to refuse, because operators start the generation before the blockservers, and
-// nothing is deleted until they resume garbage collection.
-func (s *Server) refuseNewerBackup(ctx context.Context) (unchecked []uint32, err error) {
-	newest, unchecked, err := s.FindNewestBackup(ctx, func(uint32, string) bool { return false })
+// refuseNewerBackup fails if a blockserver has a backup that is newer than this metadata, or cannot tell. The backups of
+// a new generation would replace that one.
+func (s *Server) refuseNewerBackup(ctx context.Context) error {
+	newest, silent, err := s.FindNewestBackup(ctx, func(uint32, string) bool { return false })
 	if own := s.replica.Version(); own.Less(newest.Version) {
-		return nil, protocol.Errorf(protocol.PreconditionFailed,
+		return protocol.Errorf(protocol.PreconditionFailed,
 			"nothing was changed: this metadata is at version %s, and the blockservers have a newer backup, of version %s from %s. "+
 				"Restore that with `ashlar rebuild` (docs/recover/restore.md). To lose what only the backup has, add --accept-loss",
 			own, newest.Version, text.Time(newest.Time.UTC()))
 	}
-	return unchecked, err
+	if len(silent) > 0 {
+		return protocol.Errorf(protocol.PreconditionFailed,
+			"nothing was changed: %s did not respond, and may have a newer backup of the metadata, which new backups would replace. "+
+				"Start the nodes %v, and try again. If they cannot return, add --accept-loss",
+			text.Count(uint64(len(silent)), "blockserver"), silent)
+	}
+	return err
 }
 
 // askNewestBackup returns the newest manifest that it could read, also with an error.

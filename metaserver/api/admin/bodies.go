@@ -115,7 +115,7 @@ type StartGeneration struct {
 	// ReplaceRunningCluster starts the recovery generation even if another Raft group with this cluster's id has a
 	// leader.
 	ReplaceRunningCluster bool `json:"replace_running_cluster,omitempty"`
-	// AcceptLoss starts it even if a blockserver has a backup that is newer than the metadata.
+	// AcceptLoss starts it even if a blockserver has a backup that is newer than the metadata, or does not respond.
 	AcceptLoss bool `json:"accept_loss,omitempty"`
 }
 
@@ -125,8 +125,6 @@ type Generation struct {
 	// Generation is the recovery generation (epoch) that was started. Met is the highest one seen before the request.
 	Generation uint32 `json:"generation"`
 	Met        uint32 `json:"met"`
-	// UncheckedNodes is how many blockservers could not be asked whether they have a newer backup.
-	UncheckedNodes int `json:"unchecked_nodes,omitempty"`
 }
 
 // NewAuthority has the CA that replaces the current one, with its key.

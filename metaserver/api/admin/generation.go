@@ -27,11 +27,9 @@ func (s *server) startGeneration(ctx context.Context, q StartGeneration) (Genera
 	}
 	err = s.cfg.GuardGeneration(ctx, q.ReplaceRunningCluster, func() error {
 		if s.cfg.RefuseNewerBackup != nil && !q.AcceptLoss {
-			unchecked, err := s.cfg.RefuseNewerBackup(ctx)
-			if err != nil {
+			if err := s.cfg.RefuseNewerBackup(ctx); err != nil {
 				return err
 			}
-			a.UncheckedNodes = len(unchecked)
 		}
 		_, err := s.propose(ctx, &record.Command{Body: &record.Command_StartGeneration{StartGeneration: &record.StartGeneration{
 			Generation: a.Generation, PausedClasses: state.HeldByRestore, HasRun: true,

@@ -104,9 +104,8 @@ type Config struct {
 	// GuardGeneration calls start to begin a new recovery generation (epoch), unless another leader of this cluster is
 	// running and replace is false. It may be nil.
 	GuardGeneration func(ctx context.Context, replace bool, start func() error) error
-	// RefuseNewerBackup fails if a blockserver has a backup that is newer than the metadata. It returns the nodes that
-	// could not tell. It may be nil.
-	RefuseNewerBackup func(context.Context) ([]uint32, error)
+	// RefuseNewerBackup fails if a blockserver has a backup that is newer than the metadata, or cannot tell. It may be nil.
+	RefuseNewerBackup func(context.Context) error
 	// Backup writes a backup to w. Only the leader can.
 	Backup func(ctx context.Context, w io.Writer) error
 	// WriteBackupParts writes the parts of a backup that the leader lacks.

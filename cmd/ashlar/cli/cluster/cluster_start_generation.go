@@ -8,7 +8,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/config"
-	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -24,7 +23,8 @@ const generationHelp = "Run start-generation after the metadata was rolled back 
 	"- Files that the metadata does not know are deleted. Objects without any copy are reported as\n" +
 	"  lost.\n\n" +
 	"This command does not bring back changes that were made after the earlier state. So it is refused\n" +
-	"if a blockserver has a newer backup of the metadata, which `ashlar rebuild` restores.\n\n" +
+	"if a blockserver has a newer backup of the metadata, which `ashlar rebuild` restores. It is also\n" +
+	"refused while a blockserver does not respond.\n\n" +
 	"The command cannot be undone. If you run it although the metadata was not rolled back,\n" +
 	"nothing is lost, but every blockserver has to list its files.\n\n" +
 	"Nothing is deleted before you run `ashlar gc resume`: no file, no prefix, and nothing in the\n" +
@@ -63,7 +63,7 @@ func clusterStartGenerationCommand(a *app.App) *cobra.Command {
 	cmd.Flags().BoolVar(&yes, "yes", false, "start the generation; this cannot be undone")
 	cmd.Flags().Uint32Var(&q.Generation, "generation", 0, "`number` of the new generation, above every earlier one (default: the next)")
 	cmd.Flags().Uint32Var(&met, "if-met", 0, "only if this `number` is the highest generation so far")
-	cmd.Flags().BoolVar(&q.AcceptLoss, "accept-loss", false, "keep this metadata although a newer backup exists, and lose what only that has")
+	cmd.Flags().BoolVar(&q.AcceptLoss, "accept-loss", false, "keep this metadata although a newer backup may exist, and lose what only that has")
 	cmdutil.BindReplaceRunning(cmd.Flags(), &q.ReplaceRunningCluster)
 	cmd.Flags().StringVar(&named, "admin", "", "admin `address` of any metaserver (default: found through --endpoints)")
 	return cmd
@@ -78,10 +78,6 @@ func startGeneration(ctx context.Context, a *app.App, named string, q admin.Star
 	g, err := c.StartGeneration(ctx, addr, q)
 	if err != nil {
 		return err
-	}
-	if g.UncheckedNodes > 0 {
-		a.Screen.Notef("ashlar: warning: %s did not respond, and may have a newer backup of the metadata. New backups replace it, "+
-			"so fetch it before you start them: `ashlar rebuild found --data FOLDER` (docs/recover/restore.md)", text.Count(uint64(g.UncheckedNodes), "blockserver"))
 	}
 	// The metadata cannot tell a client's change before the snapshot from one after the rollback.
 	a.Screen.Notef("ashlar: warning: if clients have changed a bucket with versions or a trash since the rollback, Ashlar cannot tell " +
