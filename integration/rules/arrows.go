@@ -37,8 +37,8 @@ var rooms = []room{
 	{"cmd/ashlar/cli/cmdutil", inCLI("metaserver/...", program+"copy/export", program+"copy/export/target", program+"server/...", program+"app/spell")},
 	{"cmd/ashlar/cli/serve", inCLI("blockserver/...", "metaserver/...", program+"recovery/backup", program+"console/...", program+"minio/miniomode", program+"minio/movein",
 		program+"report/movestatus", program+"server/...")},
-	{"cmd/ashlar/cli/object", inCLI()},
-	{"cmd/ashlar/cli/bucket", inCLI(program+"setup/bucketsetting/website", program+"copy/estimate", program+"app/spell", program+"copy/export/...", program+"report/foldersize", program+"minio/minioimport", program+"minio/miniomode", program+"minio/movein",
+	{"cmd/ashlar/cli/object", inCLI(program + "copy/prefixjob")},
+	{"cmd/ashlar/cli/bucket", inCLI(program+"setup/bucketsetting/website", program+"copy/estimate", program+"copy/prefixjob", program+"copy/export/...", program+"report/foldersize", program+"minio/minioimport", program+"minio/miniomode", program+"minio/movein",
 		program+"copy/replicate", program+"server", program+"server/disks")},
 	{"cmd/ashlar/cli/access", inCLI(program+"recovery/backup", "metaserver/...", program+"setup/identitysetting", program+"server/...")},
 	{"cmd/ashlar/cli/cluster", inCLI(
@@ -66,9 +66,10 @@ var rooms = []room{
 	{program + "minio/movein", withSDK("blockserver/durable", "blockserver/store", "metaserver/state/...", program+"minio/minioimport", program+"report/movestatus", program+"server/disks")},
 	{program + "report/movestatus", []string{"protocol/pb"}},
 	{program + "copy/transfer/localfs", withSDK(program+"app", program+"copy/transfer/filter")},
+	{program + "copy/prefixjob", withSDK(program+"app", program+"copy/transfer", program+"copy/transfer/location", program+"report", program+"report/query")},
 	{program + "copy/transfer/filter", withSDK()},
 	{program + "copy/transfer/location", withSDK()},
-	{program + "copy/transfer", withSDK(program+"app", program+"app/terminal", program+"copy/transfer/...")},
+	{program + "copy/transfer", withSDK(program+"report", program+"report/query", program+"app", program+"app/terminal", program+"copy/transfer/...")},
 	{program + "app/terminal", []string{"protocol"}},
 
 	// The server, and the tools that work on its machine. It knows no flags, and only its top serves the console.
@@ -153,7 +154,7 @@ var rooms = []room{
 	{program + "report/foldersize", withSDK()},
 	{program + "report/s3client", withSDK(program+"app", program+"report")},
 	{program + "app/keyfile", withSDK()},
-	{program + "report/query", withSDK(program + "app")},
+	{program + "report/query", withSDK(program+"app/spell", program+"report", program+"app")},
 	{program + "app/bandwidth", []string{"protocol"}},
 	{program + "app/literal", []string{"protocol", "protocol/access"}},
 	{program + "app/spell", nil},

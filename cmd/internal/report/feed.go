@@ -1,6 +1,8 @@
 package report
 
 import (
+	"context"
+	"iter"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
@@ -94,4 +96,23 @@ func FeedOf(bucket string, f client.Feed) Feed {
 		out.Readers = append(out.Readers, reader)
 	}
 	return out
+}
+
+// ReadFeedToEnd iterates over the events that a feed has now.
+func ReadFeedToEnd(ctx context.Context, c *client.Client, bucket string, q client.FeedQuery) iter.Seq2[client.Event, error] {
+	return func(yield func(client.Event, error) bool) {
+		for more := true; more; {
+			page, err := c.ReadFeed(ctx, bucket, q)
+			if err != nil {
+				yield(client.Event{}, err)
+				return
+			}
+			for _, e := range page.Events {
+				if !yield(e, nil) {
+					return
+				}
+			}
+			q.After, more = page.Cursor, page.More
+		}
+	}
 }

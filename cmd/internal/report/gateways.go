@@ -186,3 +186,15 @@ func hasGrantee(encoded []byte, grantee string) bool {
 		return e.GetGrantee() == grantee
 	})
 }
+
+// LocateWebsite returns the URL of a website if it is served, and a warning if visitors may not see it.
+func LocateWebsite(ctx context.Context, c *client.Client, bucket string) (address, warning string) {
+	b, err := c.Bucket(ctx, bucket, client.WithSettings(pb.SettingKind_SETTING_KIND_WEBSITE))
+	if _, found := b.Setting(pb.SettingKind_SETTING_KIND_WEBSITE); err == nil && !found {
+		return "", fmt.Sprintf("nothing is served until you run `ashlar bucket set %s --website index=index.html`", bucket)
+	}
+	if address, warning = ListGateways(ctx, c).FindWebsite(bucket); warning != "" {
+		return "", warning
+	}
+	return address, WarnOfUnserved(ctx, c, bucket)
+}

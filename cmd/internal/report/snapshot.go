@@ -1,6 +1,11 @@
 package report
 
-import "github.com/ashlar/ashlar/client"
+import (
+	"fmt"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/text"
+)
 
 // Snapshot is a snapshot in the JSON of `ashlar snapshot`.
 type Snapshot struct {
@@ -93,4 +98,9 @@ type RestoreStep struct {
 	Name   string `json:"name"`
 	Size   int64  `json:"size"`
 	Reason string `json:"reason,omitempty"`
+}
+
+// Summary counts the objects of a restore.
+func (r Restored) Summary() string {
+	return fmt.Sprintf("%s restored (%s), %d deleted, %d unchanged", text.Count(r.Restored, "object"), text.Size(r.Bytes), r.Deleted, r.Unchanged)
 }

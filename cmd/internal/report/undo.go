@@ -1,6 +1,7 @@
 package report
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
@@ -11,6 +12,11 @@ import (
 type Undone struct {
 	Restored
 	client.UndoJob
+}
+
+// Summary counts the objects of an undo.
+func (u Undone) Summary() string {
+	return fmt.Sprintf("%s restored (%s), %d deleted, %d changed by others since", text.Count(u.Restored.Restored, "object"), text.Size(u.Bytes), u.Deleted, u.Stayed)
 }
 
 // SenderText names a sender with its ids, which tell apart keys that have had the same name.

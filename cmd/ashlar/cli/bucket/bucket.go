@@ -78,29 +78,27 @@ func bucketRemoveCommand(a *app.App) *cobra.Command {
 			"name gets none of these objects. It does get --trash, --copies, --code and the quotas.",
 		Example: "  ashlar rm -r docs/\n  ashlar bucket rm docs",
 		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
-				b, err := c.DeleteBucket(cmd.Context(), cmdutil.BucketArgument(args))
-				if errors.Is(err, client.ErrBucketNotEmpty) {
-					past, _ := c.Past(cmd.Context(), cmdutil.BucketArgument(args)) // The key may not be allowed to list snapshots.
-					noteExportSnapshots(a, cmdutil.BucketArgument(args), past.Snapshots)
-				}
-				switch {
-				case errors.Is(err, client.ErrBucketNotEmpty):
-					return app.WithHint(err,
-						"`ashlar rm -r "+cmdutil.BucketArgument(args)+"/` deletes all its objects, and with --all-versions their versions too")
-				case err != nil:
-					return err
-				}
-				// An error is harmless: the metaservers abort the uploads too, even if the key lacks that permission.
-				_ = s3.EndUploads(cmd.Context(), c, b.Name, b.Version)
-				if a.Screen.JSON {
-					return a.Screen.PrintJSON(report.BucketOf(b))
-				}
-				a.Screen.Printf("deleted bucket %s\n", b.Name)
-				return nil
-			})
-		},
+		RunE: cmdutil.OnBucket(a, func(ctx context.Context, c *client.Client, bucket string) error {
+			b, err := c.DeleteBucket(ctx, bucket)
+			if errors.Is(err, client.ErrBucketNotEmpty) {
+				past, _ := c.Past(ctx, bucket) // The key may not be allowed to list snapshots.
+				noteExportSnapshots(a, bucket, past.Snapshots)
+			}
+			switch {
+			case errors.Is(err, client.ErrBucketNotEmpty):
+				return app.WithHint(err,
+					"`ashlar rm -r "+bucket+"/` deletes all its objects, and with --all-versions their versions too")
+			case err != nil:
+				return err
+			}
+			// An error is harmless: the metaservers abort the uploads too, even if the key lacks that permission.
+			_ = s3.EndUploads(ctx, c, b.Name, b.Version)
+			if a.Screen.JSON {
+				return a.Screen.PrintJSON(report.BucketOf(b))
+			}
+			a.Screen.Printf("deleted bucket %s\n", b.Name)
+			return nil
+		}),
 	}
 }
 
@@ -169,29 +167,27 @@ func listBuckets(ctx context.Context, a *app.App, c *client.Client) error {
 func bucketShowCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "show BUCKET", Example: "  ashlar bucket show docs", Short: "Show the settings and the usage of a bucket", Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
-				b, err := c.Bucket(cmd.Context(), cmdutil.BucketArgument(args))
-				if err != nil {
+		RunE: cmdutil.OnBucket(a, func(ctx context.Context, c *client.Client, bucket string) error {
+			b, err := c.Bucket(ctx, bucket)
+			if err != nil {
+				return err
+			}
+			if b.State == client.BucketAbsent {
+				a.Screen.Notef("there is no bucket %s yet; it will have these settings when it gets its first object", b.Name)
+			}
+			if b.State == client.BucketCreated {
+				if b.Settings, err = readShownSettings(ctx, c, b.Name); err != nil {
 					return err
 				}
-				if b.State == client.BucketAbsent {
-					a.Screen.Notef("there is no bucket %s yet; it will have these settings when it gets its first object", b.Name)
-				}
-				if b.State == client.BucketCreated {
-					if b.Settings, err = readShownSettings(cmd.Context(), c, b.Name); err != nil {
-						return err
-					}
-				}
-				a.Screen.Warn(report.WarnOfImplicitBucket(cmd.Context(), c, b))
-				a.Screen.Warn(report.WarnOfUnserved(cmd.Context(), c, b.Name))
-				used, err := c.Usage(cmd.Context(), b.Name)
-				if err != nil {
-					return err
-				}
-				return printBucket(cmd.Context(), a, c, b, &used)
-			})
-		},
+			}
+			a.Screen.Warn(report.WarnOfImplicitBucket(ctx, c, b))
+			a.Screen.Warn(report.WarnOfUnserved(ctx, c, b.Name))
+			used, err := c.Usage(ctx, b.Name)
+			if err != nil {
+				return err
+			}
+			return printBucket(ctx, a, c, b, &used)
+		}),
 	}
 }
 

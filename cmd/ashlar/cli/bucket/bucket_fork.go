@@ -2,7 +2,6 @@ package bucket
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,6 +10,8 @@ import (
 	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/copy/prefixjob"
+	"github.com/ashlar/ashlar/cmd/internal/copy/transfer"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/location"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
@@ -39,11 +40,8 @@ func bucketForkCommand(a *app.App) *cobra.Command {
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
-				j, run := cmdutil.CopyJob{App: a, Client: c, Verb: cmdutil.CopyVerb{Doing: "forking", Does: "forks", Did: "forked"}}, f.start
-				if f.watch {
-					run = watchFork
-				}
-				job, err := run(cmd.Context(), &j, cmdutil.BucketArgument(args), cmdutil.BucketArgument(args[1:]))
+				j := prefixjob.Job{App: a, Client: c, Kind: protocol.JobFork, Place: location.Object{Bucket: cmdutil.BucketArgument(args)}, NoWait: f.noWait}
+				job, err := f.run(cmd.Context(), &j, cmdutil.BucketArgument(args[1:]))
 				if job == nil {
 					return err
 				}
@@ -63,51 +61,26 @@ func bucketForkCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-func (f *forkFlags) start(ctx context.Context, j *cmdutil.CopyJob, source, fork string) (*client.PrefixJob, error) {
-	at, err := f.at.ResolveVersion(ctx, j.App, j.Client, source)
-	if err != nil {
+func (f *forkFlags) run(ctx context.Context, j *prefixjob.Job, fork string) (_ *client.PrefixJob, err error) {
+	if f.watch {
+		return j.WatchFork(ctx, fork)
+	}
+	if f.how.At, err = f.at.ResolveVersion(ctx, j.App, j.Client, j.Place.Bucket); err != nil {
 		return nil, err
 	}
-	f.how.At = at
-	return j.Run(ctx, protocol.JobFork, location.Object{Bucket: source}, f.noWait, func(ctx context.Context) (client.Version, error) {
-		return j.Client.ForkBucket(ctx, source, fork, f.how)
-	})
-}
-
-func watchFork(ctx context.Context, j *cmdutil.CopyJob, source, fork string) (*client.PrefixJob, error) {
-	b, err := j.Client.Bucket(ctx, fork)
-	if err != nil {
-		return nil, err
-	}
-	jobs, err := j.Client.CopyJobs(ctx, true)
-	if err != nil {
-		return nil, err
-	}
-	i := slices.IndexFunc(jobs, func(job client.PrefixJob) bool {
-		return job.Copy.Fork != nil && job.Bucket == source && job.Copy.ToBucket == fork && b.State == client.BucketCreated && b.Created.Less(job.ID)
-	})
-	if i < 0 {
-		return nil, protocol.Errorf(protocol.NotFound,
-			"no recent job has forked %s into %s; `ashlar bucket show %[2]s` says if the bucket is an unfinished fork", source, fork)
-	}
-	j.ID, j.Name = jobs[i].ID, protocol.PrefixJobID(protocol.JobFork, jobs[i].ID)
-	job, err := j.Wait(ctx, j.Verb.Doing+" "+source)
-	if err != nil {
-		return nil, err
-	}
-	return &job, nil
+	return j.Fork(ctx, fork, f.how)
 }
 
 // printFork prints the result of a bucket fork, and returns an error if the fork is incomplete.
-func printFork(j *cmdutil.CopyJob, job client.PrefixJob) error {
+func printFork(j *prefixjob.Job, job client.PrefixJob) error {
 	a, out := j.App, report.ForkedOf(job)
 	j.NoteFailures(job)
-	cmdutil.NoteLeftOut(a, carry.Fork, out.LeftOut)
+	transfer.NoteLeftOut(a, carry.Fork, out.LeftOut)
 	amount := text.Count(out.Objects, "object") + ", " + text.Size(out.Bytes)
 	const remedy = "delete it with `ashlar rm -r %[1]s/` and `ashlar bucket rm %[1]s`, and fork again"
 	if job.State != "done" {
 		return protocol.Errorf(protocol.Canceled,
-			"the fork %s is incomplete: the job %s was canceled after %s, by request or because rights have changed; "+remedy, out.Bucket, j.Name, amount)
+			"the fork %s is incomplete: the job %s was canceled after %s, by request or because rights have changed; "+remedy, out.Bucket, j.Name(), amount)
 	}
 	if a.Screen.JSON {
 		if err := a.Screen.PrintJSONLine(out); err != nil {

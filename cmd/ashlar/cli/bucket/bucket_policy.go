@@ -1,6 +1,8 @@
 package bucket
 
 import (
+	"context"
+
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client"
@@ -37,18 +39,16 @@ func bucketPolicyCommand(a *app.App) *cobra.Command {
 		Use: "policy BUCKET", Short: "Print the policy of a bucket", Args: cobra.ExactArgs(1),
 		Long:    "policy prints the bucket policy as it was stored. `ashlar bucket set --policy` replaces or removes it.",
 		Example: "  ashlar bucket policy docs > docs.json",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
-				text, err := c.BucketPolicy(cmd.Context(), cmdutil.BucketArgument(args))
-				if err == nil && text == "" {
-					err = protocol.Errorf(protocol.NotFound, "bucket %s has no policy; `ashlar bucket set %[1]s --policy FILE` sets one",
-						cmdutil.BucketArgument(args))
-				}
-				if err == nil {
-					cmdutil.PrintPolicy(a, text)
-				}
-				return err
-			})
-		},
+		RunE: cmdutil.OnBucket(a, func(ctx context.Context, c *client.Client, bucket string) error {
+			text, err := c.BucketPolicy(ctx, bucket)
+			if err == nil && text == "" {
+				err = protocol.Errorf(protocol.NotFound, "bucket %s has no policy; `ashlar bucket set %[1]s --policy FILE` sets one",
+					bucket)
+			}
+			if err == nil {
+				cmdutil.PrintPolicy(a, text)
+			}
+			return err
+		}),
 	}
 }

@@ -2,15 +2,14 @@ package bucket
 
 import (
 	"context"
-	"errors"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/copy/transfer"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/location"
-	"github.com/ashlar/ashlar/cmd/internal/report"
 )
 
 func bucketRenewCommand(a *app.App) *cobra.Command {
@@ -42,41 +41,16 @@ func renewObjects(ctx context.Context, a *app.App, c *client.Client, o location.
 	if err := app.CheckBucketExists(ctx, c, o.Bucket); err != nil {
 		return err
 	}
-	var done report.Renewed
 	p := a.Screen.ShowProgress("renew "+o.String(), 0)
 	defer p.Done()
-	for e, err := range c.List(ctx, o.Bucket, client.WithPrefix(o.Key)) {
-		if err == nil {
-			p.AddTotal(e.Size)
-			err = renewObject(ctx, c, e.Object, &done)
-			p.Add(e.Size)
-		}
-		if err != nil {
-			a.Screen.Notef("ashlar: %d of %d objects were renewed before this error", done.Renewed, done.Seen)
-			return err
-		}
+	done, err := transfer.Renew(ctx, c, o, p)
+	if err != nil {
+		a.Screen.Notef("ashlar: %d of %d objects were renewed before this error", done.Renewed, done.Seen)
+		return err
 	}
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(done)
 	}
 	a.Screen.Printf("%d of %d objects renewed\n", done.Renewed, done.Seen)
-	return nil
-}
-
-func renewObject(ctx context.Context, c *client.Client, o client.Object, done *report.Renewed) error {
-	renewed, err := c.Renew(ctx, o.Bucket, o.Name)
-	switch {
-	case errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrPreconditionFailed):
-		// Somebody deleted or replaced the object meanwhile. A replacement already has
-		// the bucket's current replication factor.
-		return nil
-	case err != nil:
-		return err
-	}
-	done.Seen++
-	if o.Version.Less(renewed.Version) {
-		done.Renewed++
-		done.Bytes += renewed.Size
-	}
 	return nil
 }

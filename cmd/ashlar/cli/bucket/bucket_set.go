@@ -103,13 +103,9 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 			if change == (client.BucketChange{}) {
 				return refuseNoChange()
 			}
-			var conditions []client.Option
-			if ifVersion != "" {
-				expected, err := protocol.ParseVersion(ifVersion)
-				if err != nil {
-					return err
-				}
-				conditions = append(conditions, client.IfVersion(expected))
+			conditions, err := cmdutil.AddVersion(nil, ifVersion, client.IfVersion)
+			if err != nil {
+				return err
 			}
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 				wasAbsent, question := report.CheckAbsent(cmd.Context(), c, cmdutil.BucketArgument(args))

@@ -192,10 +192,7 @@ func printExportNotice(a *app.App, n export.Notice) {
 		_ = a.Screen.PrintJSONLine(n) // Screen.WriteError reports a failed write.
 		return
 	}
-	label := "warning"
-	if n.Problem {
-		label = "problem"
-	}
+	label := problemLabel(!n.Problem)
 	if n.Bucket != "" {
 		label += ": " + n.Bucket
 	}
@@ -203,10 +200,6 @@ func printExportNotice(a *app.App, n export.Notice) {
 }
 
 func printExportedBucket(a *app.App, p export.Progress) {
-	if a.Screen.JSON {
-		_ = a.Screen.PrintJSONLine(p) // Screen.WriteError reports a failed write.
-		return
-	}
 	line := fmt.Sprintf("%s: %s (%s), sent %s (%s)",
 		p.Bucket, text.Count(p.Versions, "version"), text.Size(uint64(p.Bytes)), text.Count(p.Sent, "file"), text.Size(uint64(p.SentBytes)))
 	if p.Mapped > 0 {
@@ -221,7 +214,7 @@ func printExportedBucket(a *app.App, p export.Progress) {
 	if p.AttributesUnchecked {
 		line += "; tags, ACLs and locks may be newer than the snapshot (no change feed to check them)"
 	}
-	a.Screen.Printf("%s\n", line)
+	_ = a.Screen.PrintLine(p, "%s", line)
 }
 
 func printExportResult(a *app.App, r export.Result, chosen []string, pruneOnly bool) {

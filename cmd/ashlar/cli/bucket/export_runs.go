@@ -97,10 +97,7 @@ func printRuns(a *app.App, r *export.Reader, runs []keptRun) error {
 	}
 	rows := [][]string{{"RUN", "FINISHED", "BUCKETS", "VERSIONS", "SIZE", "KEYS", "STATE"}}
 	for _, run := range runs {
-		keys, state := "no", "complete"
-		if run.Keys {
-			keys = "yes"
-		}
+		state := "complete"
 		switch {
 		case run.Error != "":
 			state = "unreadable"
@@ -121,7 +118,7 @@ func printRuns(a *app.App, r *export.Reader, runs []keptRun) error {
 		}
 		rows = append(rows, []string{
 			fmt.Sprint(run.Number), text.Time(run.Finished.Local()), fmt.Sprint(len(run.Buckets)), fmt.Sprint(run.Versions),
-			text.Size(uint64(run.Bytes)), keys, state,
+			text.Size(uint64(run.Bytes)), cmdutil.YesNo(run.Keys), state,
 		})
 	}
 	return a.Screen.PrintTable(rows)

@@ -61,12 +61,8 @@ func verifyExport(ctx context.Context, a *app.App, r *export.Reader, parallel in
 	if count.Done(); err != nil {
 		return err
 	}
-	if a.Screen.JSON {
-		err = a.Screen.PrintJSONLine(done)
-	} else {
-		a.Screen.Printf("%s: %s (%s) intact, %d missing or damaged\n",
-			text.Count(done.Runs, "run"), text.Count(done.Files, "file"), text.Size(uint64(done.Bytes)), done.Damaged)
-	}
+	err = a.Screen.PrintLine(done, "%s: %s (%s) intact, %d missing or damaged",
+		text.Count(done.Runs, "run"), text.Count(done.Files, "file"), text.Size(uint64(done.Bytes)), done.Damaged)
 	switch latest := r.Runs()[done.Runs-1]; {
 	case done.Damaged > 0:
 		return app.WithHint(protocol.Errorf(protocol.Corrupt, "files of the export that are missing or damaged: %d", done.Damaged),

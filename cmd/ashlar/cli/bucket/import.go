@@ -253,21 +253,21 @@ func printImported(a *app.App, m s3.Import, p s3.ImportProgress) {
 }
 
 func printImportProblem(a *app.App, p s3.ImportProblem) {
-	if a.Screen.JSON {
-		_ = a.Screen.PrintJSONLine(p) // Screen.WriteError reports a failed write.
-		return
-	}
-	mark, where := "problem", p.Bucket
-	if p.Warning {
-		mark = "warning"
-	}
+	where := p.Bucket
 	if p.Name != "" {
 		where += "/" + p.Name
 	}
 	if p.VersionID != "" && p.VersionID != protocol.NullVersionID {
 		where += ", version " + p.VersionID
 	}
-	a.Screen.Printf("%s: %s: %s\n", mark, text.SafeName(where), text.SafeName(p.What))
+	_ = a.Screen.PrintLine(p, "%s: %s: %s", problemLabel(p.Warning), text.SafeName(where), text.SafeName(p.What))
+}
+
+func problemLabel(isWarning bool) string {
+	if isWarning {
+		return "warning"
+	}
+	return "problem"
 }
 
 func forgetImports(ctx context.Context, a *app.App, c *client.Client, buckets []string, dryRun bool) error {

@@ -83,7 +83,7 @@ func runRestore(ctx context.Context, a *app.App, cfg restore.Config) error {
 	if !a.Screen.JSON {
 		a.Screen.Notef("importing run %d of %s", cfg.Run.Number, text.Time(cfg.Run.Time.Local()))
 	}
-	view := &restoreView{app: a, dryRun: cfg.DryRun, sizes: map[string]int64{}}
+	view := &restoreView{app: a, dryRun: cfg.DryRun, sizes: map[string]int64{}, count: &terminal.Count{}}
 	if !slices.ContainsFunc(cfg.Places, func(p s3.ImportPlace) bool { return p.Prefix != "" || p.Into != "" }) {
 		for _, b := range buckets {
 			view.sizes[b.Name] = b.Versions
@@ -91,7 +91,7 @@ func runRestore(ctx context.Context, a *app.App, cfg restore.Config) error {
 	}
 	cfg.Progress, cfg.Problem = view.showProgress, view.showProblem
 	keys, err := restore.Import(ctx, cfg)
-	view.clear()
+	view.count.Done()
 	if view.showKeys(keys); err != nil {
 		return err
 	}
@@ -131,7 +131,7 @@ type restoreView struct {
 func (v *restoreView) showProgress(p s3.ImportProgress) {
 	switch {
 	case p.Done:
-		v.clear()
+		v.count.Done()
 		printImported(v.app, s3.Import{DryRun: v.dryRun}, p)
 		v.outcome.All += int(p.Copied + p.Present)
 	case time.Since(v.drawn) >= redrawEvery:
@@ -144,14 +144,8 @@ func (v *restoreView) showProgress(p s3.ImportProgress) {
 	}
 }
 
-func (v *restoreView) clear() {
-	if v.count != nil {
-		v.count.Done()
-	}
-}
-
 func (v *restoreView) showProblem(p s3.ImportProblem) {
-	if v.clear(); p.Bucket == "" && !v.app.Screen.JSON {
+	if v.count.Done(); p.Bucket == "" && !v.app.Screen.JSON {
 		p.Bucket = "--keys"
 	}
 	if printImportProblem(v.app, p); !p.Warning {

@@ -107,18 +107,11 @@ func printIdentityProblems(a *app.App, result minioimport.Result) (outcome app.P
 }
 
 func printIdentityProblem(a *app.App, p minioimport.Problem) {
-	if a.Screen.JSON {
-		_ = a.Screen.PrintJSONLine(p) // Screen.WriteError reports a failed write.
-		return
-	}
-	mark, where := "problem", p.Kind
-	if p.Warning {
-		mark = "warning"
-	}
+	where := p.Kind
 	if p.Name != "" {
 		where += " " + text.QuoteIfNeeded(p.Name)
 	}
-	a.Screen.Printf("%s: %s: %s\n", mark, where, text.SafeName(p.What))
+	_ = a.Screen.PrintLine(p, "%s: %s: %s", problemLabel(p.Warning), where, text.SafeName(p.What))
 }
 
 func printImportedIdentities(a *app.App, r minioimport.Result, dryRun bool) {

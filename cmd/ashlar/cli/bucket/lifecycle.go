@@ -133,16 +133,14 @@ func lifecycleShowCommand(a *app.App) *cobra.Command {
 		Use: "show BUCKET", Short: "Print the rules of a bucket", Args: cobra.ExactArgs(1),
 		Long:    "show prints the rules of a bucket. With -o json, it prints the JSON that set, aws and mc read.",
 		Example: "  ashlar lifecycle show docs\n  ashlar lifecycle show docs -o json > rules.json",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
-				rules, err := c.Lifecycle(cmd.Context(), cmdutil.BucketArgument(args))
-				if err != nil {
-					return err
-				}
-				a.Screen.Warn(apply.ReadRuleWarnings(cmd.Context(), c, cmdutil.BucketArgument(args))...)
-				return printRules(a, rules)
-			})
-		},
+		RunE: cmdutil.OnBucket(a, func(ctx context.Context, c *client.Client, bucket string) error {
+			rules, err := c.Lifecycle(ctx, bucket)
+			if err != nil {
+				return err
+			}
+			a.Screen.Warn(apply.ReadRuleWarnings(ctx, c, bucket)...)
+			return printRules(a, rules)
+		}),
 	}
 }
 
@@ -150,22 +148,20 @@ func lifecycleRemoveCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "rm BUCKET", Short: "Remove all rules of a bucket", Example: "  ashlar lifecycle rm docs", Args: cobra.ExactArgs(1),
 		Long: "rm removes all rules of a bucket. When it returns, nothing more expires there.",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
-				rules, err := c.Lifecycle(cmd.Context(), cmdutil.BucketArgument(args))
-				if err == nil && len(rules.Rules) > 0 {
-					err = c.SetLifecycle(cmd.Context(), cmdutil.BucketArgument(args), lifecycle.Config{})
-				}
-				if err != nil {
-					return err
-				}
-				cmdutil.NoteDropped(a, "rule", apply.ListRules(rules), nil)
-				if len(rules.Rules) > 0 && !a.Screen.JSON {
-					a.Screen.Notef("removed %s from bucket %s", text.Count(len(rules.Rules), "lifecycle rule"), cmdutil.BucketArgument(args))
-					return nil
-				}
-				return printRules(a, lifecycle.Config{})
-			})
-		},
+		RunE: cmdutil.OnBucket(a, func(ctx context.Context, c *client.Client, bucket string) error {
+			rules, err := c.Lifecycle(ctx, bucket)
+			if err == nil && len(rules.Rules) > 0 {
+				err = c.SetLifecycle(ctx, bucket, lifecycle.Config{})
+			}
+			if err != nil {
+				return err
+			}
+			cmdutil.NoteDropped(a, "rule", apply.ListRules(rules), nil)
+			if len(rules.Rules) > 0 && !a.Screen.JSON {
+				a.Screen.Notef("removed %s from bucket %s", text.Count(len(rules.Rules), "lifecycle rule"), bucket)
+				return nil
+			}
+			return printRules(a, lifecycle.Config{})
+		}),
 	}
 }

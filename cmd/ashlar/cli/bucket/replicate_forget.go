@@ -1,6 +1,8 @@
 package bucket
 
 import (
+	"context"
+
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client"
@@ -15,14 +17,12 @@ func replicateForgetCommand(a *app.App) *cobra.Command {
 		Long: "forget removes the record of a bucket that `ashlar replicate status` shows as missing. It deletes no\n" +
 			"data. Exclude the bucket from the replication first, or the next run records it again.",
 		Example: "  ashlar replicate forget scratch",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
-				err := replicate.Forget(cmd.Context(), c, cmdutil.BucketArgument(args))
-				if err == nil {
-					a.Screen.Notef("bucket %s is no longer reported as missing", cmdutil.BucketArgument(args))
-				}
-				return err
-			})
-		},
+		RunE: cmdutil.OnBucket(a, func(ctx context.Context, c *client.Client, bucket string) error {
+			err := replicate.Forget(ctx, c, bucket)
+			if err == nil {
+				a.Screen.Notef("bucket %s is no longer reported as missing", bucket)
+			}
+			return err
+		}),
 	}
 }

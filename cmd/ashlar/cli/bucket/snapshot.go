@@ -66,11 +66,7 @@ func snapshotCreateCommand(a *app.App) *cobra.Command {
 }
 
 func printSnapshot(a *app.App, did, bucket string, s client.Snapshot) error {
-	if a.Screen.JSON {
-		return a.Screen.PrintJSONLine(report.SnapshotOf(bucket, s))
-	}
-	a.Screen.Printf("%s snapshot %s of %s at version %s\n", did, s.Name, bucket, s.At)
-	return nil
+	return a.Screen.PrintLine(report.SnapshotOf(bucket, s), "%s snapshot %s of %s at version %s", did, s.Name, bucket, s.At)
 }
 
 func snapshotListCommand(a *app.App) *cobra.Command {

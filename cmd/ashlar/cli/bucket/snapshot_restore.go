@@ -10,14 +10,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/terminal"
+	"github.com/ashlar/ashlar/cmd/internal/copy/prefixjob"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/location"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/cmd/internal/report/query"
-	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -72,72 +71,25 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 	if err != nil {
 		return err
 	}
+	plan := &query.RestorePlan{Bucket: o.Bucket, Prefix: o.Below(), To: m.Found(), KeepsNew: f.keepNew, SkipsUndo: f.noUndo}
+	plan.To.Version = at
 	if f.dryRun {
-		to := client.Moment{Version: at, Time: m.Found().Time}
-		return previewRestore(ctx, a, c, &query.RestorePlan{Bucket: o.Bucket, Prefix: o.Below(), To: to, KeepsNew: f.keepNew, SkipsUndo: f.noUndo})
+		return previewRestore(ctx, a, c, plan)
 	}
-	out := report.Restored{Bucket: o.Bucket, Prefix: o.Below(), Version: at.String(), Snapshot: m.Snapshot, Incomplete: m.Found().Incomplete}
-	goal := cmp.Or(out.Snapshot, "version "+out.Version)
-	if when := m.Found().Time; !when.IsZero() {
-		goal, out.UnixMs = text.Time(when.Local())+" ("+text.Age(time.Since(when))+" ago)", when.UnixMilli()
+	goal := cmp.Or(m.Snapshot, "version "+at.String())
+	if when := plan.To.Time; !when.IsZero() {
+		goal = text.Time(when.Local()) + " (" + text.Age(time.Since(when)) + " ago)"
 	}
-	if !f.noUndo {
-		if out.Undo, err = query.NameUndo(ctx, c, o.Bucket); err != nil {
+	j := prefixjob.Job{App: a, Client: c, Kind: protocol.JobRestore, Place: o, NoWait: f.noWait}
+	return j.Restore(ctx, m.Moment, plan, func(out report.Restored) error {
+		if err := printRestored(a, out, goal); err != nil {
 			return err
 		}
-	}
-	kept, isSpare := "", false // the snapshot that pins the restore point, and whether it can be deleted
-	if m.Snapshot == "" {
-		kept, isSpare, err = query.KeepVersion(ctx, c, o.Bucket, at)
-		if err != nil {
-			return err
+		if left := out.Failed + out.Kept + noteBucketReturn(a, out); left > 0 {
+			return &app.Partial{Failed: int(left), All: int(left + out.Restored + out.Deleted + out.Unchanged)}
 		}
-		defer func() { releaseMoment(ctx, a, c, o.Bucket, kept, isSpare) }()
-	}
-	isDeleted := m.Snapshot == "" && kept == "" && !pointintime.Is(at) // A deleted bucket takes no snapshot.
-	j := cmdutil.CopyJob{App: a, Client: c, Verb: cmdutil.CopyVerb{Doing: "restoring", Does: "restores", Did: "restored"}}
-	job, err := j.Run(ctx, protocol.JobRestore, o, f.noWait, func(ctx context.Context) (client.Version, error) {
-		id, err := c.RestorePrefix(ctx, o.Bucket, o.Below(), at, client.Restore{KeepNew: f.keepNew, Undo: out.Undo})
-		if err == nil && m.Snapshot == "" && kept == "" {
-			// The deleted bucket has only just been recreated, so its restore point could not be snapshotted earlier.
-			// An error is ignored, because the job detects if its restore point expires.
-			kept, _, _ = query.KeepVersion(ctx, c, o.Bucket, at)
-		}
-		isSpare = isSpare && err != nil && !errors.Is(err, client.ErrUnknownOutcome)
-		if err == nil && out.Undo != "" && !a.Screen.JSON {
-			a.Screen.Notef("ashlar: to undo this, run `ashlar snapshot restore %s %s`", text.SafeName(o.String()), out.Undo)
-		}
-		return id, err
+		return nil
 	})
-	isRunning := job == nil && err == nil
-	if isRunning || job != nil && (job.Objects > 0 || isDeleted) {
-		restored := query.Restored{Bucket: o.Bucket, Prefix: o.Below(), HasVersions: isDeleted}
-		a.Screen.Warn(query.WarnOfExpiry(ctx, c, restored)...)
-	}
-	if job == nil {
-		return err
-	}
-	out.Restored, out.Bytes, out.Deleted, out.Unchanged = job.Objects, job.Bytes, job.Copy.Deleted, job.Copy.Skipped
-	out.Kept, out.Failed = job.Kept, uint64(j.NoteFailures(*job))
-	out.BucketReturn = job.Copy.BucketReturn
-	out.LeftOut = job.Copy.LeftOut
-	cmdutil.NoteLeftOut(a, carry.Restore, out.LeftOut)
-	if job.State != "done" {
-		ended := "was canceled"
-		if job.Copy.Lapsed {
-			ended = "has ended early, because a part of that moment was deleted meanwhile"
-		}
-		return protocol.Errorf(protocol.Canceled, "the job %s %s, with %s; `ashlar snapshot restore %s %s` with the same flags restores the rest",
-			j.Name, ended, restoredText(out), text.SafeName(o.String()), m.NameExactly(m.Found()))
-	}
-	isSpare = out.Failed+out.Kept == 0
-	if err := printRestored(a, out, goal); err != nil {
-		return err
-	}
-	if left := out.Failed + out.Kept + noteBucketReturn(a, out); left > 0 {
-		return &app.Partial{Failed: int(left), All: int(left + out.Restored + out.Deleted + out.Unchanged)}
-	}
-	return nil
 }
 
 func printRestored(a *app.App, r report.Restored, goal string) error {
@@ -149,7 +101,7 @@ func printRestored(a *app.App, r report.Restored, goal string) error {
 		a.Screen.Printf("nothing was changed: %s needs no restore to %s, with %s unchanged; if you expected changes, choose an earlier moment\n",
 			name, goal, text.Count(r.Unchanged, "object"))
 	default:
-		a.Screen.Printf("restored %s to %s: %s\n", name, goal, restoredText(r))
+		a.Screen.Printf("restored %s to %s: %s\n", name, goal, r.Summary())
 	}
 	return nil
 }
@@ -171,24 +123,6 @@ func noteBucketReturn(a *app.App, r report.Restored) (missing uint64) {
 	return uint64(len(back.Missing))
 }
 
-func restoredText(r report.Restored) string {
-	return fmt.Sprintf("%s restored (%s), %d deleted, %d unchanged", text.Count(r.Restored, "object"), text.Size(r.Bytes), r.Deleted, r.Unchanged)
-}
-
-// releaseMoment deletes the temporary snapshot that protected the restore point (query.KeepVersion). If the snapshot is
-// still needed or cannot be deleted, for example for lack of permission, it tells the user that the snapshot remains.
-func releaseMoment(ctx context.Context, a *app.App, c *client.Client, bucket, name string, isSpare bool) {
-	if name == "" {
-		return
-	}
-	if isSpare {
-		if _, err := c.DeleteSnapshot(ctx, bucket, name); err == nil || errors.Is(err, client.ErrNotFound) {
-			return
-		}
-	}
-	a.Screen.Notef("ashlar: a snapshot keeps that moment until you run `ashlar snapshot rm %s %s`", bucket, name)
-}
-
 // previewRestore lists what a restore would do now, and fails as that restore would.
 func previewRestore(ctx context.Context, a *app.App, c *client.Client, plan *query.RestorePlan) error {
 	if err := listSteps(ctx, a, c, plan); err != nil {
@@ -196,20 +130,14 @@ func previewRestore(ctx context.Context, a *app.App, c *client.Client, plan *que
 	}
 	if !a.Screen.JSON {
 		noteRecentWrites(a, plan.Recent)
-		sum := report.Restored{Restored: plan.Restored, Bytes: plan.Bytes, Deleted: plan.Deleted, Unchanged: plan.Unchanged}
-		a.Screen.Printf("dry run, nothing was changed; the result would be: %s\n", restoredText(sum))
+		a.Screen.Printf("dry run, nothing was changed; the result would be: %s\n", plan.Describe().Summary())
 	}
 	return explainRefusal(a, plan.Refusal)
 }
 
 // listSteps runs a plan to its end, and prints its steps and its warnings.
 func listSteps(ctx context.Context, a *app.App, c *client.Client, plan *query.RestorePlan) error {
-	var count *terminal.Count
-	clearCount := func() {
-		if count != nil {
-			count.Done()
-		}
-	}
+	count := &terminal.Count{}
 	showCount := func() bool {
 		doing, objects := plan.Progress()
 		count = a.Screen.ShowCount(doing)
@@ -217,20 +145,17 @@ func listSteps(ctx context.Context, a *app.App, c *client.Client, plan *query.Re
 		return true
 	}
 	_, err := plan.Run(ctx, c, showCount, func(s query.Step) error {
-		clearCount()
+		count.Done()
 		return printStep(a, s)
 	})
-	clearCount()
+	count.Done()
 	a.Screen.Warn(plan.Warnings...)
 	return err
 }
 
 func printStep(a *app.App, s query.Step) error {
-	if a.Screen.JSON {
-		return a.Screen.PrintJSONLine(report.RestoreStep{Action: string(s.Action), Name: s.Object.Name, Size: s.Object.Size, Reason: s.Reason})
-	}
-	a.Screen.Printf("%s\n", stepText(s))
-	return nil
+	step := report.RestoreStep{Action: string(s.Action), Name: s.Object.Name, Size: s.Object.Size, Reason: s.Reason}
+	return a.Screen.PrintLine(step, "%s", stepText(s))
 }
 
 func stepText(s query.Step) string {

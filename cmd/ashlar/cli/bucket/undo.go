@@ -1,27 +1,21 @@
 package bucket
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/client/admin"
-	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
-	"github.com/ashlar/ashlar/cmd/internal/app/spell"
+	"github.com/ashlar/ashlar/cmd/internal/copy/prefixjob"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/location"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/cmd/internal/report/query"
-	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // undoRun is one run of `ashlar undo`.
@@ -81,20 +75,15 @@ func (u *undoRun) run(ctx context.Context) error {
 	}
 	plan := &query.RestorePlan{Bucket: u.place.Bucket, Prefix: u.place.Below(), To: since, Who: u.who}
 	if err := u.preview(ctx, plan); err != nil {
-		return u.suggestSender(ctx, err)
+		return plan.SuggestSender(ctx, u.client, err)
 	}
 	if note := u.since.DescribeLaterStart(since); note != "" {
 		u.app.Screen.Notef("ashlar: %s", note)
 	}
-	out := report.Undone{UndoJob: plan.Undo, Restored: report.Restored{
-		Bucket: plan.Bucket, Prefix: plan.Prefix, Version: since.Version.String(),
-		Restored: plan.Restored, Bytes: plan.Bytes, Deleted: plan.Deleted, Unchanged: plan.Unchanged,
-	}}
-	if !since.Time.IsZero() {
-		out.UnixMs = since.Time.UnixMilli()
-	}
+	out := report.Undone{UndoJob: plan.Undo, Restored: plan.Describe()}
 	if !u.dryRun && plan.Restored+plan.Deleted > 0 {
-		if err := u.runJob(ctx, since.Version, &out); err != nil {
+		j := prefixjob.Job{App: u.app, Client: u.client, Kind: protocol.JobUndo, Place: u.place}
+		if err := j.Undo(ctx, u.since.Moment, plan, &out); err != nil {
 			return err
 		}
 	}
@@ -138,48 +127,6 @@ func (u *undoRun) preview(ctx context.Context, plan *query.RestorePlan) error {
 	return err
 }
 
-// runJob replaces the counts of the preview in out by those of the job.
-func (u *undoRun) runJob(ctx context.Context, since client.Version, out *report.Undone) (err error) {
-	if out.Undo, err = query.NameUndo(ctx, u.client, out.Bucket); err != nil {
-		return err
-	}
-	j := cmdutil.CopyJob{App: u.app, Client: u.client, Verb: cmdutil.CopyVerb{Doing: "undoing changes in"}}
-	job, err := j.Run(ctx, protocol.JobUndo, u.place, false, func(ctx context.Context) (client.Version, error) {
-		id, err := u.client.UndoPrefix(ctx, out.Bucket, out.Prefix, since, client.Undo{Who: u.who, Snapshot: out.Undo})
-		if err == nil && !u.app.Screen.JSON {
-			u.app.Screen.Notef("ashlar: to take this undo back, run `ashlar snapshot restore %s %s`", text.SafeName(u.place.String()), out.Undo)
-		}
-		return id, err
-	})
-	if err != nil {
-		return err
-	}
-	done := job.Copy
-	if now := done.Undo; now.Stayed != out.Stayed || now.Lost != out.Lost || now.Retagged != out.Retagged {
-		u.app.Screen.Notef("ashlar: names have changed since they were listed; the same command with --dry-run lists them again")
-	}
-	out.UndoJob, out.LeftOut = *done.Undo, done.LeftOut
-	out.Restored.Restored, out.Bytes, out.Deleted, out.Unchanged = job.Objects, job.Bytes, done.Deleted, done.Skipped
-	out.Kept = job.Kept
-	out.Failed = uint64(j.NoteFailures(client.PrefixJob{Prefix: job.Prefix, Copy: done})) // Its advice about kept names is for copies.
-	if job.Kept > 0 {
-		u.app.Screen.Notef("ashlar: the sender has changed %s again during the job; take its access away, and repeat the command", text.Count(job.Kept, "name"))
-	}
-	cmdutil.NoteLeftOut(u.app, carry.Restore, out.LeftOut)
-	if job.Objects > 0 {
-		u.app.Screen.Warn(query.WarnOfExpiry(ctx, u.client, query.Restored{Bucket: out.Bucket, Prefix: out.Prefix})...)
-	}
-	if job.State == "done" {
-		return nil
-	}
-	ended := "was canceled"
-	if done.Lapsed {
-		ended = "has ended early, because the bucket's history no longer reaches back that far"
-	}
-	return protocol.Errorf(protocol.Canceled, "the job %s %s, with %s; the same command with `--since %s` takes back the rest",
-		j.Name, ended, undoneText(*out), u.since.NameExactly(client.Moment{Version: since}))
-}
-
 func (u *undoRun) printResult(out report.Undone, since client.Moment) error {
 	screen, when := u.app.Screen, "version "+out.Version
 	if !since.Time.IsZero() {
@@ -191,52 +138,13 @@ func (u *undoRun) printResult(out report.Undone, since client.Moment) error {
 	case screen.JSON:
 		return screen.PrintJSONLine(out)
 	case u.dryRun:
-		screen.Printf("dry run, nothing was changed; the result of undoing the changes %s would be: %s\n", what, undoneText(out))
+		screen.Printf("dry run, nothing was changed; the result of undoing the changes %s would be: %s\n", what, out.Summary())
 	case out.Undo == "" && (out.Stayed > 0 || !out.IsLossless()):
 		screen.Printf("nothing was changed: the remaining changes %s cannot be taken back\n", what)
 	case out.Undo == "":
 		screen.Printf("nothing was changed: no change %s is left to take back; if you expected one, choose an earlier time\n", what)
 	default:
-		screen.Printf("undid the changes %s: %s\n", what, undoneText(out))
+		screen.Printf("undid the changes %s: %s\n", what, out.Summary())
 	}
 	return nil
-}
-
-func undoneText(u report.Undone) string {
-	return fmt.Sprintf("%s restored (%s), %d deleted, %d changed by others since", text.Count(u.Restored.Restored, "object"), text.Size(u.Bytes), u.Deleted, u.Stayed)
-}
-
-// suggestSender adds a hint to the error for an unknown sender, if one with a similar name exists.
-func (u *undoRun) suggestSender(ctx context.Context, err error) error {
-	if protocol.KindOf(err) != protocol.NotFound {
-		return err
-	}
-	known := listSenderNames(ctx, u.client)
-	for _, who := range u.who {
-		nearest := func(kind string) string { return spell.Nearest(kind+who, known, nil) }
-		if slices.Contains(known, who) {
-			continue
-		}
-		if meant := cmp.Or(nearest(""), nearest("user/"), nearest("role/")); meant != "" {
-			return app.WithHint(err, "did you mean "+text.QuoteIfNeeded(meant)+"?")
-		}
-	}
-	return err
-}
-
-// listSenderNames returns the names that the caller may list. Only the audit log has those of revoked keys.
-func listSenderNames(ctx context.Context, c *client.Client) []string {
-	names := []string{"lifecycle", "anonymous"}
-	for k := range admin.New(c).Keys(ctx) {
-		names = append(names, k.GetName(), k.GetId())
-	}
-	for row := range c.Audit(ctx, client.AuditFilter{Kinds: []pb.AuditKind{pb.AuditKind_AUDIT_KIND_KEY_REVOKED}, Summaries: true}) {
-		names = append(names, row.GetKeyName(), row.GetKey())
-	}
-	for x := range admin.New(c).Identities(ctx, &pb.IdentityListRequest{AllOwners: true}) {
-		if x.GetKind() == identities.User || x.GetKind() == identities.Role {
-			names = append(names, identities.KindName(x.GetKind())+"/"+x.GetName())
-		}
-	}
-	return names
 }

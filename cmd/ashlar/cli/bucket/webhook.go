@@ -184,15 +184,12 @@ func showWebhooks(ctx context.Context, a *app.App, operator *admin.Client, name 
 	all := []report.Webhook{}
 	webhooks, deliveries := [][]string{{"NAME", "URL", "FORMAT", "TOKEN", "FOR BUCKETS", "ARN"}}, [][]string{{"WEBHOOK", "BUCKET", "GAPS", "STATE"}}
 	for _, info := range list.GetWebhooks() {
-		w, token := report.WebhookOf(info), "no"
+		w := report.WebhookOf(info)
 		if name != "" && w.Name != name {
 			continue
 		}
-		if w.HasToken {
-			token = "yes"
-		}
 		all, webhooks = append(all, w), append(webhooks, []string{
-			w.Name, text.SafeName(w.URL), w.Format, token, cmp.Or(strings.Join(w.Buckets, ","), "*"), w.ARN,
+			w.Name, text.SafeName(w.URL), w.Format, cmdutil.YesNo(w.HasToken), cmp.Or(strings.Join(w.Buckets, ","), "*"), w.ARN,
 		})
 		for _, d := range w.Deliveries {
 			deliveries = append(deliveries, []string{w.Name, d.Bucket, fmt.Sprint(d.Gaps), describeDelivery(d)})

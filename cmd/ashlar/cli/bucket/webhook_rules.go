@@ -82,11 +82,9 @@ func notSubscribedError(name, bucket string) error {
 func webhookRulesCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "rules BUCKET", Short: "Print which events of a bucket go to which webhook", Example: "  ashlar webhook rules photos", Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
-				return showNotifications(cmd.Context(), a, c, cmdutil.BucketArgument(args))
-			})
-		},
+		RunE: cmdutil.OnBucket(a, func(ctx context.Context, c *client.Client, bucket string) error {
+			return showNotifications(ctx, a, c, bucket)
+		}),
 	}
 }
 

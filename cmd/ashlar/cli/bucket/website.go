@@ -13,7 +13,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/cmd/internal/setup/bucketsetting/website"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // WebsiteCommand makes `ashlar website`.
@@ -89,15 +88,13 @@ func websiteRollbackCommand(a *app.App) *cobra.Command {
 			"and skips deleted ones. The objects of the bucket stay as they are.", protocol.MaxWebsiteRollbacks),
 		Example: "  ashlar website rollback www",
 		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
-				b, err := c.RollBackWebsite(cmd.Context(), cmdutil.BucketArgument(args))
-				if err != nil {
-					return err
-				}
-				return printSwitch(cmd.Context(), a, c, b)
-			})
-		},
+		RunE: cmdutil.OnBucket(a, func(ctx context.Context, c *client.Client, bucket string) error {
+			b, err := c.RollBackWebsite(ctx, bucket)
+			if err != nil {
+				return err
+			}
+			return printSwitch(ctx, a, c, b)
+		}),
 	}
 }
 
@@ -109,20 +106,8 @@ type switchedWebsite struct {
 	URL      string `json:"url,omitempty"`
 }
 
-// findWebsite returns the URL of a website if it is served, and a warning if visitors may not see it.
-func findWebsite(ctx context.Context, c *client.Client, bucket string) (address, warning string) {
-	b, err := c.Bucket(ctx, bucket, client.WithSettings(pb.SettingKind_SETTING_KIND_WEBSITE))
-	if _, found := b.Setting(pb.SettingKind_SETTING_KIND_WEBSITE); err == nil && !found {
-		return "", fmt.Sprintf("nothing is served until you run `ashlar bucket set %s --website index=index.html`", bucket)
-	}
-	if address, warning = report.ListGateways(ctx, c).FindWebsite(bucket); warning != "" {
-		return "", warning
-	}
-	return address, report.WarnOfUnserved(ctx, c, bucket)
-}
-
 func printSwitch(ctx context.Context, a *app.App, c *client.Client, b client.Bucket) error {
-	address, warning := findWebsite(ctx, c, b.Name)
+	address, warning := report.LocateWebsite(ctx, c, b.Name)
 	a.Screen.Warn(warning)
 	if a.Screen.JSON {
 		return a.Screen.PrintJSONLine(switchedWebsite{b.Name, b.WebsiteSnapshot, address})

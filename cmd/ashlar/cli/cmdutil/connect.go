@@ -31,6 +31,13 @@ func WithClient(cmd *cobra.Command, a *app.App, fn func(*client.Client) error) e
 	return fn(c)
 }
 
+// OnBucket returns the RunE of a command that needs a client, and only a bucket as its argument.
+func OnBucket(a *app.App, run func(ctx context.Context, c *client.Client, bucket string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		return WithClient(cmd, a, func(c *client.Client) error { return run(cmd.Context(), c, BucketArgument(args)) })
+	}
+}
+
 // CallAdmin is WithAdmin for one request with a result.
 func CallAdmin[T any](ctx context.Context, a *app.App, ask func(*admin.Client) (T, error)) (result T, err error) {
 	err = WithAdmin(ctx, a, func(_ context.Context, c *admin.Client) (err error) {

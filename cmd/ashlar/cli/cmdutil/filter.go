@@ -1,6 +1,7 @@
 package cmdutil
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -81,14 +82,7 @@ func (f *FilterFlags) Configure(a *app.App, label string) transfer.Config {
 
 // PrintStep prints one action, such as a copy or a delete, that a dry run would take.
 func PrintStep(a *app.App, s transfer.Step) {
-	if a.Screen.JSON {
-		_ = a.Screen.PrintJSONLine(s) // Printing the summary reports the same write error.
-		return
-	}
-	if s.Name == "" {
-		s.Name = "./"
-	}
-	a.Screen.Printf("would %s %s\n", s.Action, text.SafeName(s.Name))
+	_ = a.Screen.PrintLine(s, "would %s %s", s.Action, text.SafeName(cmp.Or(s.Name, "./")))
 }
 
 // patternsValue is the flag value of --include or --exclude. Both flags append to one filter, because the order of the

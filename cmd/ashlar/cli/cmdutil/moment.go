@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/copy/transfer"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/location"
 	"github.com/ashlar/ashlar/cmd/internal/report/query"
 	"github.com/ashlar/ashlar/internal/backup/pointintime"
@@ -95,7 +96,7 @@ func (m *Moment) CheckComplete() error {
 // ExplainMissing adds a hint to the NotFound error of a point-in-time read.
 func (m *Moment) ExplainMissing(ctx context.Context, c *client.Client, o location.Object, err error) error {
 	if !m.IsPast() || protocol.KindOf(err) != protocol.NotFound {
-		return ExplainMissing(ctx, c, o, err)
+		return transfer.ExplainMissing(ctx, c, o, err)
 	}
 	return app.WithHint(err, "`ashlar ls "+o.Bucket+"/` with the same --at lists what was there")
 }

@@ -14,15 +14,6 @@ func PrintPolicy(a *app.App, policy string) {
 	a.Screen.Printf("%s\n", strings.TrimSpace(strings.TrimPrefix(policy, "\uFEFF")))
 }
 
-// PrintBackgroundJob prints the id of a job that a command does not wait for.
-func PrintBackgroundJob(a *app.App, doing, id string) error {
-	if a.Screen.JSON {
-		return a.Screen.PrintJSONLine(map[string]string{"job": id})
-	}
-	a.Screen.Printf("%s in the background: %s\n", doing, id)
-	return nil
-}
-
 // NoteDropped names the items of a replaced list that the new list lacks.
 func NoteDropped(a *app.App, noun string, before, after []string) {
 	for _, item := range before {

@@ -3,6 +3,7 @@ package cmdutil
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -18,4 +19,13 @@ func refuseEmptyVersionID(cmd *cobra.Command, _ []string) error {
 		return protocol.Errorf(protocol.InvalidArgument, "--version-id is empty; give an id that `ashlar ls --versions` prints, or leave the flag out")
 	}
 	return nil
+}
+
+// AddVersion appends the option for a flag that takes a log version, unless its value is empty.
+func AddVersion(opts []client.Option, input string, option func(client.Version) client.Option) ([]client.Option, error) {
+	if input == "" {
+		return opts, nil
+	}
+	v, err := protocol.ParseVersion(input)
+	return append(opts, option(v)), err
 }

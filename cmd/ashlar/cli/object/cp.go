@@ -70,8 +70,12 @@ func CpCommand(a *app.App) *cobra.Command {
 			if err := f.choice.Check(cmd, f.recursive); err != nil {
 				return err
 			}
-			way, err := location.FindWay(args[0], args[1], f.recursive, func(o location.Object) (bool, error) {
-				return existsInCluster(cmd.Context(), a, o)
+			way, err := location.FindWay(args[0], args[1], f.recursive, func(o location.Object) (exists bool, err error) {
+				err = cmdutil.WithClient(cmd, a, func(c *client.Client) error {
+					exists, err = transfer.Exists(cmd.Context(), c, o)
+					return err
+				})
+				return exists, err
 			})
 			if err != nil {
 				return err
@@ -98,7 +102,7 @@ func CpCommand(a *app.App) *cobra.Command {
 				if f.recursive && f.choice.IsUsed() {
 					return f.copyWithin(cmd.Context(), a, args[0], args[1])
 				}
-				within := withinFlags{recursive: f.recursive, noWait: f.noWait, versionID: f.versionID, at: f.at}
+				within := withinFlags{path: carry.Copy, recursive: f.recursive, noWait: f.noWait, versionID: f.versionID, at: f.at}
 				return within.run(cmd.Context(), a, args[0], args[1])
 			}
 			return f.copyOut(cmd.Context(), a, args[0], args[1])
@@ -113,28 +117,6 @@ func CpCommand(a *app.App) *cobra.Command {
 	cmdutil.BindRetry(cmd, a)
 	cmdutil.BindBandwidth(cmd, a, &f.bytesPerSecond)
 	return cmd
-}
-
-// existsInCluster reports whether the cluster has an object with the name o, or objects
-// below it.
-func existsInCluster(ctx context.Context, a *app.App, o location.Object) (bool, error) {
-	c, err := a.OpenClient(ctx)
-	if err != nil {
-		return false, err
-	}
-	defer c.Close()
-	for entry, err := range c.List(ctx, o.Bucket, client.WithPrefix(o.Key), client.WithDelimiter("/"), client.AcceptIncomplete()) {
-		if err != nil {
-			return false, err
-		}
-		// The prefix "docs/a" also matches "docs/a-b", which is neither "docs/a" nor
-		// below it.
-		key := strings.TrimSuffix(o.Key, "/")
-		if key == "" || entry.Key() == key || strings.HasPrefix(entry.Key(), key+"/") {
-			return true, nil
-		}
-	}
-	return false, nil
 }
 
 func (f *cpFlags) copyIn(cmd *cobra.Command, a *app.App, from, to string) error {
@@ -230,12 +212,12 @@ func (f *treeFlags) copyTree(
 	cfg.Sync, cfg.Delete, cfg.Force, cfg.BytesPerSecond = f.sync, f.deletes, f.force, f.bytesPerSecond
 	summary, err := move(cfg)
 	cfg.Progress.Done()
-	path, note := carry.Copy, cmdutil.NoteLeftOut
+	path, note := carry.Copy, transfer.NoteLeftOut
 	if summary.Direction == "download" {
 		path = carry.Download
 	}
 	if summary.DryRun {
-		note = cmdutil.PreviewLeftOut
+		note = transfer.PreviewLeftOut
 	}
 	note(a, path, summary.LeftOut)
 	if err != nil && app.ExitCode(err) != app.ExitPartial {
@@ -260,9 +242,9 @@ func printSummary(a *app.App, s transfer.Summary, where string) error {
 	line := text.Count(uint64(s.Files), "file") + ", " + text.Count(uint64(s.Links), "link") +
 		", " + text.Count(uint64(s.Folders), "folder mark") + ", " + text.Size(uint64(s.Bytes))
 	if s.Direction == protocol.CopyJobKind(false) {
-		line = amountText(s)
+		line = s.AmountText()
 	}
-	end := skippedText(s)
+	end := s.SkippedText()
 	if s.Deleted > 0 {
 		end += fmt.Sprintf("; %d deleted", s.Deleted)
 	}
@@ -272,12 +254,4 @@ func printSummary(a *app.App, s transfer.Summary, where string) error {
 	}
 	a.Screen.Printf("%s in %.1f s %s%s\n", line, s.Seconds, text.SafeName(where), end)
 	return nil
-}
-
-// skippedText returns the suffix of a transfer summary that counts the files skipped as unchanged, or "".
-func skippedText(s transfer.Summary) string {
-	if s.Skipped == 0 {
-		return ""
-	}
-	return fmt.Sprintf("; %d skipped, the same already", s.Skipped)
 }

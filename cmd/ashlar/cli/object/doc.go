@@ -1,3 +1,3 @@
 // Package object has the commands that list, transfer and change objects, such as `ashlar ls` and `ashlar put`.
-// Package transfer does the copying.
+// Packages transfer and prefixjob do the work.
 package object

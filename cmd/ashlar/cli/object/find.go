@@ -45,7 +45,7 @@ func SearchCommand(a *app.App) *cobra.Command {
 			}
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 				found := c.Find(cmd.Context(), o.Bucket, query, client.WithPrefix(o.Key))
-				return printFound(cmd.Context(), a, c, o.Bucket, found, func(a *app.App, o client.Object) error { return a.Screen.PrintJSONLine(o) }, f.row)
+				return printFound(cmd.Context(), a, c, o.Bucket, found, func(o client.Object) any { return o }, f.row)
 			})
 		},
 	}

@@ -123,13 +123,9 @@ func (f *getFlags) get(ctx context.Context, a *app.App, o location.Object, to st
 		return err
 	}
 	if f.isCopy {
-		cmdutil.NoteLeftOut(a, carry.Download, carry.Count(client.LeftOut{}, transfer.LeftOutOfFile(result.Object, to)))
+		transfer.NoteLeftOut(a, carry.Download, carry.Count(client.LeftOut{}, transfer.LeftOutOfFile(result.Object, to)))
 	}
-	if a.Screen.JSON {
-		return a.Screen.PrintJSONLine(result)
-	}
-	a.Screen.Printf("%s  %s\n", text.SafeName(to), text.Size(uint64(result.Bytes)))
-	return nil
+	return a.Screen.PrintLine(result, "%s  %s", text.SafeName(to), text.Size(uint64(result.Bytes)))
 }
 
 // fileFor returns the file that o is written to, or "-" for standard output. A folder gets a file with o's own name.
@@ -217,12 +213,5 @@ func (f *getFlags) options() ([]client.Option, error) {
 	if f.offset != "" || f.length != "" {
 		opts = append(opts, client.WithRange(offset, length))
 	}
-	if f.ifVersion != "" {
-		v, err := protocol.ParseVersion(f.ifVersion)
-		if err != nil {
-			return nil, err
-		}
-		opts = append(opts, client.IfVersion(v))
-	}
-	return opts, nil
+	return cmdutil.AddVersion(opts, f.ifVersion, client.IfVersion)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/copy/transfer"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/location"
 	"github.com/ashlar/ashlar/cmd/internal/setup/bucketsetting"
 	"github.com/ashlar/ashlar/internal/text"
@@ -43,7 +44,7 @@ func LockCommand(a *app.App) *cobra.Command {
 			}
 			opts := append(bypassOptions(bypass), client.WithVersionID(id))
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
-				return cmdutil.ExplainMissing(cmd.Context(), c, o, c.SetLock(cmd.Context(), o.Bucket, o.Key, change, opts...))
+				return transfer.ExplainMissing(cmd.Context(), c, o, c.SetLock(cmd.Context(), o.Bucket, o.Key, change, opts...))
 			})
 		},
 	}

@@ -1,22 +1,20 @@
 package object
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
-	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/location"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // tablePage is how many rows ls prints at a time, so that a long listing appears early.
@@ -87,65 +85,34 @@ func (f *lsFlags) list(ctx context.Context, a *app.App, o location.Object) error
 			defer cmdutil.NoteFormerTrash(ctx, a, c, o)
 		}
 		return printFound(ctx, a, c, o.Bucket,
-			c.ListDeleted(ctx, o.Bucket, cmdutil.WithFormer(f.former, client.WithPrefix(o.Key), client.WithSenders())...), printDeleted, f.deletedRow)
+			c.ListDeleted(ctx, o.Bucket, cmdutil.WithFormer(f.former, client.WithPrefix(o.Key), client.WithSenders())...), deletedJSON, f.deletedRow)
 	}
 	if o.Bucket == "" {
-		return printFound(ctx, a, c, "", allBuckets(ctx, c), f.printEntry, f.entryRow)
+		return printFound(ctx, a, c, "", app.ListAllBuckets(ctx, c), entryJSON, f.entryRow)
 	}
 	opts := []client.Option{client.WithPrefix(o.Key)}
 	if !f.recursive {
 		opts = append(opts, client.WithDelimiter("/"))
 	}
 	if f.versions {
-		return printFound(ctx, a, c, o.Bucket, c.ListVersions(ctx, o.Bucket, append(opts, client.WithSenders())...), printVersionEntry, versionRow)
+		return printFound(ctx, a, c, o.Bucket, c.ListVersions(ctx, o.Bucket, append(opts, client.WithSenders())...), versionJSON, versionRow)
 	}
 	at, err := f.at.ResolveVersion(ctx, a, c, o.Bucket)
 	if err != nil {
 		return err
 	}
-	return printFound(ctx, a, c, o.Bucket, c.List(ctx, o.Bucket, append(opts, client.At(at))...), f.printEntry, f.entryRow)
+	return printFound(ctx, a, c, o.Bucket, c.List(ctx, o.Bucket, append(opts, client.At(at))...), entryJSON, f.entryRow)
 }
 
-// allBuckets iterates over the buckets with objects, and the empty ones that an S3 client or a setup file has created.
-// It leaves out the gateways' own bucket.
-func allBuckets(ctx context.Context, c *client.Client) iter.Seq2[client.Entry, error] {
-	return func(yield func(client.Entry, error) bool) {
-		var names []string
-		for e, err := range c.List(ctx, "") {
-			if err != nil {
-				yield(e, err)
-				return
-			}
-			names = append(names, e.Prefix)
-		}
-		for name, err := range s3.CreatedBuckets(ctx, c) {
-			switch {
-			case err == nil:
-				names = append(names, name)
-			case !errors.Is(err, client.ErrUnauthorized): // A key that is restricted to some buckets may be denied.
-				yield(client.Entry{}, err)
-				return
-			}
-		}
-		names = slices.DeleteFunc(names, func(name string) bool { return name == protocol.GatewayBucket })
-		slices.Sort(names)
-		for _, name := range slices.Compact(names) {
-			if !yield(client.Entry{Prefix: name}, nil) {
-				return
-			}
-		}
-	}
-}
-
-// printFound prints entries of a bucket, or of the list of buckets: with printJSON, or as a table of rows.
+// printFound prints entries of a bucket, or of the list of buckets: as lines of JSON, or as a table of rows.
 func printFound[E any](
 	ctx context.Context, a *app.App, c *client.Client, bucket string,
-	entries iter.Seq2[E, error], printJSON func(*app.App, E) error, row func(E) []string,
+	entries iter.Seq2[E, error], toJSON func(E) any, row func(E) []string,
 ) error {
 	var rows [][]string
 	found := bucket == ""
 	for entry, err := range entries {
-		if errors.Is(err, client.ErrNoSuchBucket) && !found && !wasDeleted(ctx, c, bucket) {
+		if errors.Is(err, client.ErrNoSuchBucket) && !found && !app.WasBucketDeleted(ctx, c, bucket) {
 			break // It may be an implicit bucket that was emptied.
 		}
 		if err != nil {
@@ -153,7 +120,7 @@ func printFound[E any](
 		}
 		found = true
 		if a.Screen.JSON {
-			if err := printJSON(a, entry); err != nil {
+			if err := a.Screen.PrintJSONLine(toJSON(entry)); err != nil {
 				return err
 			}
 			continue
@@ -172,21 +139,17 @@ func printFound[E any](
 	return a.Screen.PrintTable(rows)
 }
 
-// wasDeleted reports whether the audit log shows the caller that a bucket with this name was deleted.
-func wasDeleted(ctx context.Context, c *client.Client, bucket string) bool {
-	for _, err := range c.Audit(ctx, client.AuditFilter{Bucket: bucket, Kinds: []pb.AuditKind{pb.AuditKind_AUDIT_KIND_BUCKET_DELETED}}) {
-		return err == nil
+// prefixOr returns the JSON of an entry, which is {"prefix": ...} for a folder or a bucket.
+func prefixOr(prefix string, object any) any {
+	if prefix != "" {
+		return map[string]string{"prefix": prefix}
 	}
-	return false
+	return object
 }
 
-// printEntry prints a prefix as {"prefix": ...} and an object as itself.
-func (f *lsFlags) printEntry(a *app.App, e client.Entry) error {
-	if e.IsPrefix() {
-		return a.Screen.PrintJSONLine(map[string]string{"prefix": e.Prefix})
-	}
-	return a.Screen.PrintJSONLine(e.Object)
-}
+func entryJSON(e client.Entry) any           { return prefixOr(e.Prefix, e.Object) }
+func deletedJSON(d client.DeletedObject) any { return prefixOr(d.Prefix, d) }
+func versionJSON(e client.VersionEntry) any  { return prefixOr(e.Prefix, e) }
 
 func (f *lsFlags) entryRow(e client.Entry) []string {
 	name := text.SafeName(e.Key())
@@ -197,14 +160,6 @@ func (f *lsFlags) entryRow(e client.Entry) []string {
 		return []string{"-", "-", "-", name}
 	}
 	return []string{text.Size(uint64(e.Size)), text.Time(e.Modified.Local()), e.Version.String(), name}
-}
-
-// printDeleted prints a bucket as {"prefix": ...} and an object as itself.
-func printDeleted(a *app.App, d client.DeletedObject) error {
-	if d.Prefix != "" {
-		return a.Screen.PrintJSONLine(map[string]string{"prefix": d.Prefix})
-	}
-	return a.Screen.PrintJSONLine(d)
 }
 
 func (f *lsFlags) deletedRow(d client.DeletedObject) []string {
@@ -219,3 +174,19 @@ func (f *lsFlags) deletedRow(d client.DeletedObject) []string {
 		text.Time(d.Deleted.Local()), "until " + text.Time(d.Due.Local()), senderCell(d.EndedBy), text.SafeName(d.Name),
 	}
 }
+
+func versionRow(e client.VersionEntry) []string {
+	if e.IsPrefix() {
+		return []string{"-", "-", "-", "-", "-", text.SafeName(e.Prefix)}
+	}
+	size, age := text.Size(uint64(e.Size)), "noncurrent"
+	if e.DeleteMarker {
+		size = "delete marker"
+	}
+	if e.Latest {
+		age = "latest"
+	}
+	return []string{e.VersionID, age, size, text.Time(e.Modified.Local()), senderCell(e.By), text.SafeName(e.Name)}
+}
+
+func senderCell(s client.Sender) string { return cmp.Or(text.SafeName(s.String()), "-") }

@@ -11,22 +11,26 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/config"
+	"github.com/ashlar/ashlar/cmd/internal/copy/prefixjob"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/location"
 	"github.com/ashlar/ashlar/cmd/internal/report/query"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // withinFlags are the flags of copies and moves between two places of the cluster.
 type withinFlags struct {
-	recursive, moves, noWait bool
-	versionID                string
-	at                       cmdutil.Moment
+	// path is carry.Copy or carry.Move.
+	path              *carry.Path
+	recursive, noWait bool
+	versionID         string
+	at                cmdutil.Moment
 }
 
 // MvCommand returns `ashlar mv`.
 func MvCommand(a *app.App) *cobra.Command {
-	f := withinFlags{moves: true}
+	f := withinFlags{path: carry.Move}
 	cmd := &cobra.Command{
 		Use:   "mv [-r] FROM TO",
 		Short: "Rename or move objects",
@@ -64,20 +68,13 @@ func MvCommand(a *app.App) *cobra.Command {
 
 // run copies or moves one object, or all below a prefix.
 func (f *withinFlags) run(ctx context.Context, a *app.App, from, to string) error {
-	if f.recursive {
-		return f.runJob(ctx, a, from, to)
-	}
-	source, err := location.ParseObject(from)
+	source, err := parsePlace(from, f.recursive)
 	if err != nil {
 		return err
 	}
 	target, err := location.ParsePrefix(to)
 	if err != nil {
 		return err
-	}
-	if target.Key == "" || strings.HasSuffix(target.Key, "/") {
-		// Append the last component of the source key, including the trailing "/" of a folder marker.
-		target.Key += source.Key[strings.LastIndexByte(strings.TrimSuffix(source.Key, "/"), '/')+1:]
 	}
 	c, err := a.OpenClient(ctx)
 	if err != nil {
@@ -89,14 +86,21 @@ func (f *withinFlags) run(ctx context.Context, a *app.App, from, to string) erro
 		return err
 	}
 	cmdutil.NoteNewBucket(ctx, a, c, target.Bucket)
-	path := cmdutil.PathOfCopy(f.moves)
-	o, leftOut, err := transfer.CopyObject(ctx, c, path, client.Source{
+	if f.recursive {
+		j := prefixjob.Job{App: a, Client: c, Kind: protocol.CopyJobKind(f.path == carry.Move), Place: source, NoWait: f.noWait}
+		return runCopyJob(ctx, &j, target, at)
+	}
+	if target.Key == "" || strings.HasSuffix(target.Key, "/") {
+		// Append the last component of the source key, including the trailing "/" of a folder marker.
+		target.Key += source.Key[strings.LastIndexByte(strings.TrimSuffix(source.Key, "/"), '/')+1:]
+	}
+	o, leftOut, err := transfer.CopyObject(ctx, c, f.path, client.Source{
 		Bucket: source.Bucket, Name: source.Key, VersionID: f.versionID, At: at,
 	}, target.Bucket, target.Key)
 	if err != nil {
 		return f.at.ExplainMissing(ctx, c, source, err)
 	}
-	cmdutil.NoteLeftOut(a, path, carry.Count(client.LeftOut{}, leftOut))
+	transfer.NoteLeftOut(a, f.path, carry.Count(client.LeftOut{}, leftOut))
 	if !at.IsZero() || f.versionID != "" {
 		warnOfExpiry(ctx, a, c, query.Restored{Bucket: target.Bucket, Prefix: target.Key, IsObject: true})
 	}
@@ -109,4 +113,24 @@ func warnOfExpiry(ctx context.Context, a *app.App, c *client.Client, copied quer
 	if warnings, err := query.ListExpiry(ctx, c, copied); err == nil {
 		a.Screen.Warn(warnings...)
 	}
+}
+
+// runCopyJob prints the summary of a job. If some objects failed or were not copied, it returns app.Partial, so that
+// a script does not go on to delete the originals.
+func runCopyJob(ctx context.Context, j *prefixjob.Job, target location.Object, at client.Version) error {
+	if !at.IsZero() {
+		warnOfExpiry(ctx, j.App, j.Client, query.Restored{Bucket: target.Bucket, Prefix: target.Below()})
+	}
+	s, err := j.Copy(ctx, target, at)
+	if s == nil {
+		return err
+	}
+	where := text.SafeName(location.Scheme + target.String())
+	if err := j.App.Screen.PrintLine(s, "%s in %.1f s to %s%s", s.AmountText(), s.Seconds, where, s.SkippedText()); err != nil {
+		return err
+	}
+	if s.Failed+s.Kept > 0 {
+		return &app.Partial{Failed: int(s.Failed + s.Kept), All: int(s.Failed + s.Files + s.Skipped + s.Kept)}
+	}
+	return nil
 }

@@ -195,16 +195,12 @@ func parsePairs(what string, pairs []string) (map[string]string, error) {
 }
 
 func (f *putFlags) options(o location.Object) ([]client.Option, error) {
-	var opts []client.Option
+	opts, err := cmdutil.AddVersion(nil, f.ifVersion, client.IfVersion)
+	if err != nil {
+		return nil, err
+	}
 	if f.ifAbsent {
 		opts = append(opts, client.IfAbsent())
-	}
-	if f.ifVersion != "" {
-		v, err := protocol.ParseVersion(f.ifVersion)
-		if err != nil {
-			return nil, err
-		}
-		opts = append(opts, client.IfVersion(v))
 	}
 	opts = append(opts, client.WithContentType(cmp.Or(f.contentType, transfer.ContentType(o.Key))))
 	shared, err := f.sharedOptions()
@@ -255,9 +251,5 @@ func destinationOf(from, to string) (location.Object, error) {
 }
 
 func printPut(a *app.App, o client.Object) error {
-	if a.Screen.JSON {
-		return a.Screen.PrintJSONLine(o)
-	}
-	a.Screen.Printf("%s/%s  %s  version %s%s\n", o.Bucket, text.SafeName(o.Name), text.Size(uint64(o.Size)), o.Version, report.IDText(o.VersionID))
-	return nil
+	return a.Screen.PrintLine(o, "%s/%s  %s  version %s%s", o.Bucket, text.SafeName(o.Name), text.Size(uint64(o.Size)), o.Version, report.IDText(o.VersionID))
 }

@@ -2,7 +2,6 @@ package object
 
 import (
 	"context"
-	"errors"
 	"strconv"
 	"time"
 
@@ -12,8 +11,10 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/config"
+	"github.com/ashlar/ashlar/cmd/internal/copy/prefixjob"
+	"github.com/ashlar/ashlar/cmd/internal/copy/transfer"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/location"
-	"github.com/ashlar/ashlar/cmd/internal/report/query"
+	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -62,12 +63,7 @@ func RmCommand(a *app.App) *cobra.Command {
 			if err := f.choice.Check(cmd, f.recursive); err != nil {
 				return err
 			}
-			c, err := a.OpenClient(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			return f.remove(cmd.Context(), a, c, args)
+			return cmdutil.WithClient(cmd, a, func(c *client.Client) error { return f.remove(cmd.Context(), a, c, args) })
 		},
 	}
 	cmd.Flags().BoolVarP(&f.recursive, "recursive", "r", false, "delete all names below the prefix")
@@ -84,39 +80,15 @@ func RmCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-// removal is the JSON output of `ashlar rm`.
-type removal struct {
-	Deleted int `json:"deleted"`
-	Failed  int `json:"failed"`
-	// Markers counts the delete markers that --all-versions has deleted.
-	Markers int `json:"delete_markers,omitempty"`
-	// InTrash counts the deleted objects that are in a trash now. TrashUntil is when the
-	// first of them will be deleted permanently.
-	InTrash    int       `json:"in_trash,omitempty"`
-	TrashUntil time.Time `json:"trash_until,omitzero"`
-	DryRun     bool      `json:"dry_run,omitempty"`
-	// noun is the word for the deleted items in the printed summary.
-	noun string
-}
-
-// add counts n objects that were deleted together. due is zero if they are not in a
-// trash.
-func (r *removal) add(n int, due time.Time) {
-	r.Deleted += n
-	if n == 0 || due.IsZero() {
-		return
-	}
-	r.InTrash += n
-	if r.TrashUntil.IsZero() || due.Before(r.TrashUntil) {
-		r.TrashUntil = due
-	}
-}
-
-func (r *removal) print(a *app.App) error {
+func (f *rmFlags) print(a *app.App, r transfer.Removal) error {
 	if a.Screen.JSON {
 		return a.Screen.PrintJSONLine(r)
 	}
-	what := text.Count(uint64(r.Deleted), r.noun)
+	noun := "object"
+	if f.allVersions || f.versionID != "" {
+		noun = "version"
+	}
+	what := text.Count(uint64(r.Deleted), noun)
 	if r.Markers > 0 {
 		what += " and " + text.Count(uint64(r.Markers), "delete marker")
 	}
@@ -136,10 +108,7 @@ func (r *removal) print(a *app.App) error {
 }
 
 func (f *rmFlags) remove(ctx context.Context, a *app.App, c *client.Client, args []string) error {
-	done := removal{noun: "object", DryRun: f.choice.DryRun}
-	if f.allVersions || f.versionID != "" {
-		done.noun = "version"
-	}
+	done := transfer.Removal{DryRun: f.choice.DryRun}
 	var last error
 	for _, arg := range args {
 		if err := f.removeOne(ctx, a, c, arg, &done); err != nil {
@@ -150,7 +119,7 @@ func (f *rmFlags) remove(ctx context.Context, a *app.App, c *client.Client, args
 		}
 	}
 	if done.Deleted+done.Markers > 0 || done.Failed == 0 && !f.noWait || a.Screen.JSON && len(args) > 1 {
-		if err := done.print(a); err != nil {
+		if err := f.print(a, done); err != nil {
 			return err
 		}
 	}
@@ -160,44 +129,47 @@ func (f *rmFlags) remove(ctx context.Context, a *app.App, c *client.Client, args
 	return last
 }
 
-func (f *rmFlags) removeOne(ctx context.Context, a *app.App, c *client.Client, arg string, done *removal) error {
+func (f *rmFlags) removeOne(ctx context.Context, a *app.App, c *client.Client, arg string, done *transfer.Removal) error {
 	if err := guardGatewayBucket(arg); err != nil && !f.force {
 		return err
 	}
-	if f.recursive {
-		o, err := location.ParsePrefix(arg)
-		if err != nil {
-			return err
-		}
-		switch {
-		case f.allVersions:
-			return f.removeChosenVersions(ctx, a, c, o, done)
-		case f.choice.IsUsed():
-			return f.removeChosen(ctx, a, c, o, done)
-		}
-		return f.removeBelow(ctx, a, c, o, done)
-	}
-	o, err := location.ParseObject(arg)
+	o, err := parsePlace(arg, f.recursive)
 	if err != nil {
 		return err
 	}
-	if f.allVersions {
-		return removeVersions(ctx, c, o, query.Versions(ctx, c, o.Bucket, o.Key, client.AcceptIncomplete()), done, bypassOptions(f.bypass)...)
+	versions := transfer.VersionRemover{
+		Client: c, Place: o, Filter: f.choice.Filter, BypassGovernance: f.bypass, Done: done,
+		Planned: func(e client.VersionEntry) { printPlannedVersion(a, o.Bucket, e) },
+		Stays:   func(err error) { a.Screen.Notef("ashlar: would stay: %s", protocol.AsError(err).Detail) },
+	}
+	switch {
+	case f.recursive && f.allVersions:
+		return versions.RemoveBelow(ctx)
+	case f.recursive && f.choice.IsUsed():
+		return f.removeChosen(ctx, a, c, o, done)
+	case f.recursive:
+		j := prefixjob.Job{App: a, Client: c, Kind: protocol.JobDelete, Place: o, NoWait: f.noWait}
+		return j.Delete(ctx, done)
+	case f.allVersions:
+		return versions.RemoveObject(ctx)
 	}
 	var due time.Time
 	opts := append(bypassOptions(f.bypass), client.WithTrashDue(&due), client.WithVersionID(f.versionID))
-	if f.ifVersion != "" {
-		v, err := protocol.ParseVersion(f.ifVersion)
-		if err != nil {
-			return err
-		}
-		opts = append(opts, client.IfVersion(v))
+	if opts, err = cmdutil.AddVersion(opts, f.ifVersion, client.IfVersion); err != nil {
+		return err
 	}
 	if err := c.Delete(ctx, o.Bucket, o.Key, opts...); err != nil {
-		return cmdutil.ExplainMissing(ctx, c, o, err)
+		return transfer.ExplainMissing(ctx, c, o, err)
 	}
-	done.add(1, due)
+	done.Add(1, due)
 	return nil
+}
+
+func parsePlace(arg string, isRecursive bool) (location.Object, error) {
+	if isRecursive {
+		return location.ParsePrefix(arg)
+	}
+	return location.ParseObject(arg)
 }
 
 // guardGatewayBucket refuses a delete at place (BUCKET/PREFIX) if the bucket is the one where S3 gateways keep their
@@ -211,44 +183,24 @@ func guardGatewayBucket(place string) error {
 	return nil
 }
 
-// removeBelow starts a job that deletes all objects below a prefix, and waits for its end
-// unless --no-wait is set. If the command is stopped meanwhile, the job continues.
-func (f *rmFlags) removeBelow(ctx context.Context, a *app.App, c *client.Client, o location.Object, done *removal) error {
-	prefix := o.Below()
-	id, err := c.DeletePrefix(ctx, o.Bucket, prefix)
-	switch {
-	case errors.Is(err, client.ErrNotFound):
-		return protocol.Errorf(protocol.NotFound, "no object begins with %s; `ashlar ls` lists the buckets, and `ashlar ls BUCKET/` what is in one",
-			text.SafeName(o.Bucket+"/"+prefix))
-	case err != nil:
-		return err
-	case f.noWait:
-		return cmdutil.PrintBackgroundJob(a, "deleting "+text.SafeName(o.Bucket+"/"+prefix), jobName(id))
+// removeChosen deletes the objects below o that the filters include, or prints them in a dry run.
+func (f *rmFlags) removeChosen(ctx context.Context, a *app.App, c *client.Client, o location.Object, done *transfer.Removal) error {
+	cfg := f.choice.Configure(a, "rm "+o.String())
+	defer cfg.Progress.Done()
+	cfg.Client = c
+	cfg.Planned = func(s transfer.Step) {
+		s.Name = o.Bucket + "/" + o.Below() + s.Name
+		cmdutil.PrintStep(a, s)
 	}
-	count := a.Screen.ShowCount("deleting " + text.SafeName(o.Bucket+"/"+prefix))
-	defer count.Done()
-	job, err := c.WaitPrefix(ctx, id, func(j client.PrefixJob) { count.Set(j.Objects) })
-	switch {
-	case errors.Is(err, client.ErrCanceled):
-		count.Done()
-		a.Screen.Notef("ashlar: the job %s continues to delete in the background", jobName(id))
-	case err == nil && job.State != "done":
-		err = protocol.Errorf(protocol.Canceled, "the job %s was canceled after it had deleted %s; run the same command again to delete the rest",
-			jobName(id), text.Count(uint64(job.Objects), "object"))
-	}
-	done.add(int(job.Objects), keptUntil(ctx, c, o.Bucket, job))
+	s, err := transfer.Remove(ctx, cfg, o)
+	done.Add(int(s.Deleted), s.TrashUntil)
 	return err
 }
 
-// keptUntil returns the earliest time at which an object of this delete leaves the trash.
-// It returns zero if the bucket has no trash, or if objects may have stayed as versions.
-func keptUntil(ctx context.Context, c *client.Client, bucket string, job client.PrefixJob) (due time.Time) {
-	settings, err := c.Bucket(ctx, bucket)
-	if err != nil || settings.TrashKeep == 0 || settings.Versioning != client.VersioningOff || job.Objects == 0 {
-		return due
-	}
-	return time.UnixMilli(job.StartedUnixMs).Add(settings.TrashKeep)
+func printPlannedVersion(a *app.App, bucket string, e client.VersionEntry) {
+	step := struct {
+		transfer.Step
+		VersionID string `json:"version_id"`
+	}{transfer.Step{Action: "delete", Name: bucket + "/" + e.Name}, e.VersionID}
+	_ = a.Screen.PrintLine(step, "would delete %s%s", text.SafeName(step.Name), report.IDText(e.VersionID))
 }
-
-// jobName returns the name of the job in `ashlar job list`.
-func jobName(id client.Version) string { return protocol.PrefixJobID(protocol.JobDelete, id) }

@@ -44,7 +44,8 @@ func StatCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return at.ExplainMissing(cmd.Context(), c, o, err)
 			}
-			if err := checkAttributesKnown(cmd.Context(), c, object); err != nil {
+			b, _ := c.Bucket(cmd.Context(), o.Bucket) // A key need not be allowed to read the bucket.
+			if err := report.CheckAttributesMigrated(b, object); err != nil {
 				a.Screen.Notef("ashlar: warning: tags and the ACL may be missing: %s", protocol.AsError(err).Detail)
 			}
 			if a.Screen.JSON {

@@ -1,7 +1,6 @@
 package object
 
 import (
-	"context"
 	"maps"
 	"slices"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/literal"
+	"github.com/ashlar/ashlar/cmd/internal/copy/transfer"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/location"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -48,7 +48,7 @@ func tagGetCommand(a *app.App) *cobra.Command {
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 				object, err := c.Stat(cmd.Context(), o.Bucket, o.Key, inFlaggedVersion(cmd))
 				if err != nil {
-					return cmdutil.ExplainMissing(cmd.Context(), c, o, err)
+					return transfer.ExplainMissing(cmd.Context(), c, o, err)
 				}
 				b, _ := c.Bucket(cmd.Context(), o.Bucket) // A key need not be allowed to read the bucket.
 				if unknown := report.CheckAttributesMigrated(b, object); unknown != nil {
@@ -61,12 +61,6 @@ func tagGetCommand(a *app.App) *cobra.Command {
 			})
 		},
 	}
-}
-
-// checkAttributesKnown fails if o may lack its tags and its ACL. A key that may not read the bucket gets no error.
-func checkAttributesKnown(ctx context.Context, c *client.Client, o client.Object) error {
-	b, _ := c.Bucket(ctx, o.Bucket)
-	return report.CheckAttributesMigrated(b, o)
 }
 
 func printTags(a *app.App, tags client.Tags) error {
@@ -125,6 +119,6 @@ func changeTags(cmd *cobra.Command, a *app.App, target string, change client.Att
 	}
 	return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 		err := c.SetAttributes(cmd.Context(), o.Bucket, o.Key, change, inFlaggedVersion(cmd))
-		return cmdutil.ExplainMissing(cmd.Context(), c, o, err)
+		return transfer.ExplainMissing(cmd.Context(), c, o, err)
 	})
 }

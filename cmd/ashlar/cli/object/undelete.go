@@ -1,9 +1,7 @@
 package object
 
 import (
-	"context"
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -11,21 +9,16 @@ import (
 	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/copy/transfer"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/location"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/cmd/internal/report/query"
 	"github.com/ashlar/ashlar/internal/text"
-	"github.com/ashlar/ashlar/protocol"
 )
-
-type undeleteFlags struct {
-	version, ifVersion, versionID string
-	replace, former               bool
-}
 
 // UndeleteCommand makes `ashlar undelete`.
 func UndeleteCommand(a *app.App) *cobra.Command {
-	var f undeleteFlags
+	var f transfer.Undelete
 	cmd := &cobra.Command{
 		Use:   "undelete BUCKET/KEY",
 		Short: "Bring back a deleted or overwritten object",
@@ -45,85 +38,47 @@ func UndeleteCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			opts, err := undeleteOptions(f.version, f.ifVersion, f.replace)
+			opts, err := undeleteOptions(f)
 			if err != nil {
 				return err
 			}
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
-				done, err := f.undelete(cmd.Context(), c, o, opts)
-				if errors.Is(err, client.ErrNotFound) && !f.former && !a.Screen.JSON {
+				done, err := f.Run(cmd.Context(), c, o, opts)
+				if errors.Is(err, client.ErrNotFound) && !f.Former && !a.Screen.JSON {
 					cmdutil.NoteFormerTrash(cmd.Context(), a, c, o)
 				}
 				if err != nil {
-					return explainNoTrash(cmd.Context(), c, o.Bucket, err)
+					return transfer.ExplainNoTrash(cmd.Context(), c, o.Bucket, err)
 				}
-				restored := query.Restored{Bucket: o.Bucket, Prefix: o.Key, IsObject: true, HasVersions: f.versionID != "" && done.VersionID == f.versionID}
+				restored := query.Restored{Bucket: o.Bucket, Prefix: o.Key, IsObject: true, HasVersions: f.VersionID != "" && done.VersionID == f.VersionID}
 				a.Screen.Warn(query.WarnOfExpiry(cmd.Context(), c, restored)...)
 				return printUndeleted(a, o, done)
 			})
 		},
 	}
-	cmd.Flags().StringVar(&f.version, "version", "", "the `version` to bring back (default: the newest in the trash)")
-	cmd.Flags().StringVar(&f.ifVersion, "if-version", "", "replace the existing object if it has this `version`")
-	cmd.Flags().BoolVar(&f.replace, "replace", false, "replace an existing object with that name")
+	cmd.Flags().StringVar(&f.Version, "version", "", "the `version` to bring back (default: the newest in the trash)")
+	cmd.Flags().StringVar(&f.IfVersion, "if-version", "", "replace the existing object if it has this `version`")
+	cmd.Flags().BoolVar(&f.Replace, "replace", false, "replace an existing object with that name")
 	cmd.MarkFlagsMutuallyExclusive("replace", "if-version")
-	cmdutil.BindVersionID(cmd, &f.versionID, "bring back")
+	cmdutil.BindVersionID(cmd, &f.VersionID, "bring back")
 	cmd.MarkFlagsMutuallyExclusive("version", "version-id")
-	cmd.Flags().BoolVar(&f.former, "former", false, "take the object from a deleted bucket of this name, and give it to the current one (operators)")
+	cmd.Flags().BoolVar(&f.Former, "former", false, "take the object from a deleted bucket of this name, and give it to the current one (operators)")
 	cmd.MarkFlagsMutuallyExclusive("former", "version-id")
 	return cmd
 }
 
-func (f *undeleteFlags) undelete(ctx context.Context, c *client.Client, o location.Object, opts []client.Option) (client.Undeleted, error) {
-	if f.former {
-		return c.Undelete(ctx, o.Bucket, o.Key, append(opts, client.Former())...)
-	}
-	// The error is ignored, because an access key that may not read the bucket's settings can still restore from the
-	// trash.
-	if b, _ := c.Bucket(ctx, o.Bucket); f.version == "" && (f.versionID != "" || b.Versioning != client.VersioningOff) {
-		return f.restoreVersion(ctx, c, o, opts)
-	}
-	return c.Undelete(ctx, o.Bucket, o.Key, opts...)
-}
-
-// explainNoTrash adds the reason to the error for an object that is not in the trash, if its bucket keeps nothing.
-func explainNoTrash(ctx context.Context, c *client.Client, bucket string, err error) error {
-	if !errors.Is(err, client.ErrNotFound) {
-		return err
-	}
-	b, unread := c.Bucket(ctx, bucket)
-	if unread != nil || b.TrashKeep != 0 || b.Versioning != client.VersioningOff {
-		return err
-	}
-	if missing := app.CheckBucketExists(ctx, c, bucket); errors.Is(missing, client.ErrNotFound) {
-		return app.WithHint(err, protocol.AsError(missing).Detail)
-	}
-	return app.WithHint(err, fmt.Sprintf("the trash of %s is off, so only a snapshot (`ashlar snapshot list %[1]s`) or an export can have the object; "+
-		"`ashlar bucket set %[1]s --trash 7d` keeps what is deleted from now on", bucket))
-}
-
-func undeleteOptions(version, ifVersion string, replace bool) (opts []client.Option, err error) {
-	for _, o := range []struct {
-		text   string
-		option func(client.Version) client.Option
-	}{{version, client.Trashed}, {ifVersion, client.IfVersion}} {
-		if o.text == "" {
-			continue
-		}
-		v, err := protocol.ParseVersion(o.text)
-		if err != nil {
-			return nil, err
-		}
-		opts = append(opts, o.option(v))
-	}
-	if replace {
+func undeleteOptions(f transfer.Undelete) (opts []client.Option, err error) {
+	if f.Replace {
 		opts = append(opts, client.Replacing())
 	}
-	return opts, nil
+	if opts, err = cmdutil.AddVersion(opts, f.Version, client.Trashed); err != nil {
+		return nil, err
+	}
+	return cmdutil.AddVersion(opts, f.IfVersion, client.IfVersion)
 }
 
 func printUndeleted(a *app.App, o location.Object, u client.Undeleted) error {
-	cmdutil.NoteLeftOut(a, carry.Undelete, u.LeftOut)
+	transfer.NoteLeftOut(a, carry.Undelete, u.LeftOut)
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(report.UndeletedOf(o.Bucket, o.Key, u))
 	}

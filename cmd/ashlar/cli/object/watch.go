@@ -44,7 +44,7 @@ func WatchCommand(a *app.App) *cobra.Command {
 					return err
 				}
 				if once {
-					return printEvents(a, readToEnd(ctx, c, o.Bucket, q))
+					return printEvents(a, report.ReadFeedToEnd(ctx, c, o.Bucket, q))
 				}
 				if after == "" {
 					a.Screen.Notef("watching after cursor %s", q.After)
@@ -76,24 +76,6 @@ func findCursor(ctx context.Context, c *client.Client, o location.Object, text s
 		return cursor, protocol.Errorf(protocol.InvalidArgument, "--after must be a cursor, as in 1.4711, or oldest; not %s", protocol.Quote(text))
 	}
 	return cursor, nil
-}
-
-func readToEnd(ctx context.Context, c *client.Client, bucket string, q client.FeedQuery) iter.Seq2[client.Event, error] {
-	return func(yield func(client.Event, error) bool) {
-		for more := true; more; {
-			page, err := c.ReadFeed(ctx, bucket, q)
-			if err != nil {
-				yield(client.Event{}, err)
-				return
-			}
-			for _, e := range page.Events {
-				if !yield(e, nil) {
-					return
-				}
-			}
-			q.After, more = page.Cursor, page.More
-		}
-	}
 }
 
 func printEvents(a *app.App, events iter.Seq2[client.Event, error]) error {

@@ -86,19 +86,11 @@ func askServers(ctx context.Context, a *app.App, o movestatus.Order) (downloads 
 }
 
 func printKept(a *app.App, item, why string) {
-	if a.Screen.JSON {
-		_ = a.Screen.PrintJSONLine(map[string]string{"item": item, "problem": why}) // Screen.WriteError reports a failed write.
-		return
-	}
-	a.Screen.Printf("stays: %s: %s\n", text.SafeName(item), text.SafeName(why))
+	_ = a.Screen.PrintLine(map[string]string{"item": item, "problem": why}, "stays: %s: %s", text.SafeName(item), text.SafeName(why))
 }
 
 func printSuperseded(a *app.App, item string) {
-	if a.Screen.JSON {
-		_ = a.Screen.PrintJSONLine(map[string]any{"item": item, "last_copy": true}) // Screen.WriteError reports a failed write.
-		return
-	}
-	a.Screen.Printf("last copy: %s: it was deleted or replaced in Ashlar\n", text.SafeName(item))
+	_ = a.Screen.PrintLine(map[string]any{"item": item, "last_copy": true}, "last copy: %s: it was deleted or replaced in Ashlar", text.SafeName(item))
 }
 
 func printFreed(a *app.App, f freedFiles, folders []string) {

@@ -130,6 +130,16 @@ func (s *Screen) Notef(format string, args ...any) {
 	fmt.Fprintln(s.Err, escape(text, "\n"))
 }
 
+// PrintLine prints one result: v as a line of JSON, or else the text. A caller that goes on may ignore the error,
+// because WriteError reports it later.
+func (s *Screen) PrintLine(v any, format string, args ...any) error {
+	if s.JSON {
+		return s.PrintJSONLine(v)
+	}
+	s.Printf(format+"\n", args...)
+	return nil
+}
+
 // Warn prints each warning that is not empty, as Notef does.
 func (s *Screen) Warn(warnings ...string) {
 	for _, warning := range warnings {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/carry"
+	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/localfs"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -111,4 +112,20 @@ func (m *mover) countLeftOut(properties []*carry.VersionProperty) {
 // to be a retention.
 func hides(o client.Object, p *carry.VersionProperty) bool {
 	return p == carry.ACL && o.ACLHidden || p == carry.Retention && o.LockHidden && o.Lock == client.Lock{}
+}
+
+// NoteLeftOut prints a line for each property that a copy or restore did not preserve.
+func NoteLeftOut(a *app.App, path *carry.Path, counts client.LeftOut) {
+	printLeftOut(a, "left out", path, counts)
+}
+
+// PreviewLeftOut is NoteLeftOut for a dry run.
+func PreviewLeftOut(a *app.App, path *carry.Path, counts client.LeftOut) {
+	printLeftOut(a, "would leave out", path, counts)
+}
+
+func printLeftOut(a *app.App, verb string, path *carry.Path, counts client.LeftOut) {
+	for _, sentence := range path.DescribeLeftOut(verb, counts) {
+		a.Screen.Notef("ashlar: %s", sentence)
+	}
 }

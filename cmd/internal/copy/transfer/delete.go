@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/location"
@@ -107,4 +108,29 @@ func (m *mover) deleteBatch(ctx context.Context, bucket string, batch []client.D
 	}
 	m.Progress.ShowDeleted(m.deleted.Load())
 	return err
+}
+
+// Removal counts what `ashlar rm` has deleted, and is its JSON output.
+type Removal struct {
+	Deleted int `json:"deleted"`
+	Failed  int `json:"failed"`
+	// Markers counts the delete markers that --all-versions has deleted.
+	Markers int `json:"delete_markers,omitempty"`
+	// InTrash counts the deleted objects that are in a trash now. TrashUntil is when the
+	// first of them will be deleted permanently.
+	InTrash    int       `json:"in_trash,omitempty"`
+	TrashUntil time.Time `json:"trash_until,omitzero"`
+	DryRun     bool      `json:"dry_run,omitempty"`
+}
+
+// Add counts n objects that were deleted together. due is zero if they are not in a trash.
+func (r *Removal) Add(n int, due time.Time) {
+	r.Deleted += n
+	if n == 0 || due.IsZero() {
+		return
+	}
+	r.InTrash += n
+	if r.TrashUntil.IsZero() || due.Before(r.TrashUntil) {
+		r.TrashUntil = due
+	}
 }

@@ -1,4 +1,5 @@
-// Package transfer copies whole folders into a cluster, back, and within it, many files at once.
+// Package transfer copies whole folders into a cluster, back, and within it, many files at once. It also deletes
+// objects and their versions, and brings them back.
 //
 // During an upload, one goroutine walks the folder, and workers put the files that it
 // finds. During a download, one goroutine lists the objects, and workers get them.

@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/localfs"
 	"github.com/ashlar/ashlar/internal/pacing/bwlimit"
 	"github.com/ashlar/ashlar/internal/pacing/outage"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -254,4 +255,17 @@ func asCanceled(err error) error {
 		return protocol.Errorf(protocol.Canceled, "stopped: %w", err)
 	}
 	return err
+}
+
+// AmountText counts the objects and bytes of a copy within the cluster.
+func (s Summary) AmountText() string {
+	return text.Count(uint64(s.Files), "object") + ", " + text.Size(uint64(s.Bytes))
+}
+
+// SkippedText returns the suffix that counts the files skipped as unchanged, or "".
+func (s Summary) SkippedText() string {
+	if s.Skipped == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; %d skipped, the same already", s.Skipped)
 }

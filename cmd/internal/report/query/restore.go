@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/carry"
+	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
@@ -139,6 +140,18 @@ func (p *RestorePlan) Run(ctx context.Context, c *client.Client, goOn func() boo
 		p.Warnings = append(p.Warnings, WarnOfExpiry(ctx, c, Restored{Bucket: p.Bucket, Prefix: p.Prefix})...)
 	}
 	return true, nil
+}
+
+// Describe returns the restore point and the counts so far.
+func (p *RestorePlan) Describe() report.Restored {
+	out := report.Restored{
+		Bucket: p.Bucket, Prefix: p.Prefix, Version: p.To.Version.String(),
+		Restored: p.Restored, Bytes: p.Bytes, Deleted: p.Deleted, Unchanged: p.Unchanged,
+	}
+	if !p.To.Time.IsZero() {
+		out.UnixMs = p.To.Time.UnixMilli()
+	}
+	return out
 }
 
 // Progress says what an unfinished plan is doing, and for how many objects it has done that.

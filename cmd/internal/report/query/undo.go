@@ -1,12 +1,20 @@
 package query
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/app/spell"
 	"github.com/ashlar/ashlar/internal/backup/pointintime"
+	"github.com/ashlar/ashlar/internal/security/identities"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -88,4 +96,39 @@ func WarnOfPurges(u client.UndoJob, bucket string) []string {
 		return []string{"the sender has deleted object versions of this bucket, and noncurrent ones stay in the trash; " + rows("version-deleted")}
 	}
 	return nil
+}
+
+// SuggestSender adds a hint to the error for an unknown sender, if one with a similar name exists.
+func (p *RestorePlan) SuggestSender(ctx context.Context, c *client.Client, err error) error {
+	if protocol.KindOf(err) != protocol.NotFound {
+		return err
+	}
+	known := listSenderNames(ctx, c)
+	for _, who := range p.Who {
+		nearest := func(kind string) string { return spell.Nearest(kind+who, known, nil) }
+		if slices.Contains(known, who) {
+			continue
+		}
+		if meant := cmp.Or(nearest(""), nearest("user/"), nearest("role/")); meant != "" {
+			return app.WithHint(err, "did you mean "+text.QuoteIfNeeded(meant)+"?")
+		}
+	}
+	return err
+}
+
+// listSenderNames returns the names that the caller may list. Only the audit log has those of revoked keys.
+func listSenderNames(ctx context.Context, c *client.Client) []string {
+	names := []string{"lifecycle", "anonymous"}
+	for k := range admin.New(c).Keys(ctx) {
+		names = append(names, k.GetName(), k.GetId())
+	}
+	for row := range c.Audit(ctx, client.AuditFilter{Kinds: []pb.AuditKind{pb.AuditKind_AUDIT_KIND_KEY_REVOKED}, Summaries: true}) {
+		names = append(names, row.GetKeyName(), row.GetKey())
+	}
+	for x := range admin.New(c).Identities(ctx, &pb.IdentityListRequest{AllOwners: true}) {
+		if x.GetKind() == identities.User || x.GetKind() == identities.Role {
+			names = append(names, identities.KindName(x.GetKind())+"/"+x.GetName())
+		}
+	}
+	return names
 }

@@ -1,4 +1,4 @@
-package cmdutil
+package prefixjob
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/app/terminal"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/location"
 	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 func TestCheckBeforeAJobShowsProgress(t *testing.T) {
@@ -21,9 +22,10 @@ func TestCheckBeforeAJobShowsProgress(t *testing.T) {
 	t.Parallel()
 	c := ashlartest.Start(t, ashlartest.WithMetaservers(1)).Client()
 	var screen strings.Builder
-	j := CopyJob{App: &app.App{Screen: &terminal.Screen{Out: io.Discard, Err: &screen, Live: true}}, Client: c}
+	j := Job{App: &app.App{Screen: &terminal.Screen{Out: io.Discard, Err: &screen, Live: true}}, Client: c, Kind: protocol.JobCopy}
 	copyAll := func(from, to, prefix string) {
-		_, err := j.Run(t.Context(), "copy", location.Object{Bucket: from}, false, func(ctx context.Context) (client.Version, error) {
+		j.Place = location.Object{Bucket: from}
+		_, err := j.run(t.Context(), func(ctx context.Context) (client.Version, error) {
 			return c.CopyPrefix(ctx, from, "", to, prefix)
 		})
 		if err != nil {

@@ -1,4 +1,6 @@
-package cmdutil
+// Package prefixjob runs the cluster's jobs on a folder for a command: copy, move, delete, fork, restore and undo.
+// It starts a job, shows its progress, cancels it after Ctrl-C, and says how to continue one that has ended early.
+package prefixjob
 
 import (
 	"context"
@@ -21,29 +23,50 @@ const (
 	quietWait = 5 * time.Second
 )
 
-// CopyJob is a command's handle on a server-side job that copies or moves all objects under a prefix.
-type CopyJob struct {
+// Job is a command's handle on one job.
+type Job struct {
 	App    *app.App
 	Client *client.Client
-	ID     client.Version
-	// Name is the id in `ashlar job list`.
-	Name string
-	Verb CopyVerb
+	// Kind is protocol.JobCopy or the like.
+	Kind string
+	// Place is the folder that the job reads.
+	Place location.Object
+	// NoWait only starts the job, and prints its name.
+	NoWait bool
+
+	id client.Version
 }
 
-// CopyVerb has the forms of "copy" or "move" that messages need.
-type CopyVerb struct{ Doing, Does, Did string }
+// verbs has the forms of each kind that messages need.
+var verbs = map[string]struct{ doing, does, did string }{
+	protocol.JobCopy:    {"copying", "copies", "copied"},
+	protocol.JobMove:    {"moving", "moves", "moved"},
+	protocol.JobFork:    {"forking", "forks", "forked"},
+	protocol.JobRestore: {"restoring", "restores", "restored"},
+	protocol.JobUndo:    {doing: "undoing changes in"},
+	protocol.JobDelete:  {doing: "deleting"},
+}
 
-// Run starts the job, waits for it and returns its final state. The state is nil if there is an error or noWait is set.
-func (j *CopyJob) Run(
-	ctx context.Context, kind string, source location.Object, noWait bool, start func(context.Context) (client.Version, error),
-) (_ *client.PrefixJob, err error) {
+// Name returns the id in `ashlar job list`.
+func (j *Job) Name() string { return protocol.PrefixJobID(j.Kind, j.id) }
+
+func (j *Job) folder() string { return j.Place.Bucket + "/" + j.Place.Below() }
+
+func (j *Job) doing() string { return verbs[j.Kind].doing + " " + text.SafeName(j.folder()) }
+
+func (j *Job) printBackground() error {
+	return j.App.Screen.PrintLine(map[string]string{"job": j.Name()}, "%s in the background: %s", j.doing(), j.Name())
+}
+
+// run starts the job, waits for it and returns its final state. The state is nil if there is an error or NoWait is set.
+// Ctrl-C cancels the job. After other signals it continues.
+func (j *Job) run(ctx context.Context, start func(context.Context) (client.Version, error)) (_ *client.PrefixJob, err error) {
 	// Let the start request outlive a signal for a short time: the command needs the job's id to cancel the job or to
 	// print the id.
 	lasting, stop := sleep.WithGrace(ctx, cancelTimeout)
 	defer stop()
 	checked := j.App.Screen.ShowCount("checking objects before the job")
-	j.ID, err = start(client.WithCheckProgress(lasting, checked.Set))
+	j.id, err = start(client.WithCheckProgress(lasting, checked.Set))
 	checked.Done()
 	if err != nil {
 		if lasting.Err() != nil || errors.Is(err, client.ErrUnknownOutcome) {
@@ -51,49 +74,47 @@ func (j *CopyJob) Run(
 		}
 		return nil, err
 	}
-	j.Name = protocol.PrefixJobID(kind, j.ID)
-	doing := j.Verb.Doing + " " + text.SafeName(source.Bucket+"/"+source.Below())
-	if noWait && !app.IsInterrupted(ctx) {
-		return nil, PrintBackgroundJob(j.App, doing, j.Name)
+	if j.NoWait && !app.IsInterrupted(ctx) {
+		return nil, j.printBackground()
 	}
-	job, err := j.Wait(ctx, doing)
+	job, err := j.wait(ctx, j.doing())
 	if err != nil && app.IsInterrupted(ctx) {
 		job, err = j.cancel(lasting)
 	}
 	if err != nil {
-		j.App.Screen.Notef("ashlar: the job %s continues in the cluster, unless it has finished; see `ashlar job show %s`", j.Name, j.Name)
+		j.App.Screen.Notef("ashlar: the job %s continues in the cluster, unless it has finished; see `ashlar job show %[1]s`", j.Name())
 		return nil, err
 	}
 	return &job, nil
 }
 
-// Wait returns the job when it has finished.
-func (j *CopyJob) Wait(ctx context.Context, doing string) (client.PrefixJob, error) {
+// wait returns the job when it has finished.
+func (j *Job) wait(ctx context.Context, doing string) (client.PrefixJob, error) {
 	count := j.App.Screen.ShowCount(doing)
 	defer count.Done()
 	active, said := time.Now(), false
-	return j.Client.WaitPrefix(ctx, j.ID, func(now client.PrefixJob) {
+	return j.Client.WaitPrefix(ctx, j.id, func(now client.PrefixJob) {
 		count.Set(now.Objects + now.Copy.Skipped + now.Copy.Deleted)
 		if !now.Copy.Waits {
 			active, said = time.Now(), false
 		} else if !said && time.Since(active) > quietWait {
 			said = true
 			count.Notef("ashlar: %s waits for more copies of the blocks of %s; `ashlar status` says what holds them up",
-				j.Name, text.Count(uint64(now.Copy.Pending), "object"))
+				j.Name(), text.Count(uint64(now.Copy.Pending), "object"))
 		}
 	})
 }
 
-func (j *CopyJob) cancel(ctx context.Context) (client.PrefixJob, error) {
-	if err := j.Client.CancelPrefix(ctx, j.ID); err != nil && !errors.Is(err, client.ErrPreconditionFailed) {
+func (j *Job) cancel(ctx context.Context) (client.PrefixJob, error) {
+	if err := j.Client.CancelPrefix(ctx, j.id); err != nil && !errors.Is(err, client.ErrPreconditionFailed) {
 		// a failed precondition means that the job has finished
 		return client.PrefixJob{}, err
 	}
-	return j.Client.WaitPrefix(ctx, j.ID, nil)
+	return j.Client.WaitPrefix(ctx, j.id, nil)
 }
 
 // NoteFailures names the objects that the job could not process, and returns how many count as failed.
-func (j *CopyJob) NoteFailures(job client.PrefixJob) int64 {
+func (j *Job) NoteFailures(job client.PrefixJob) int64 {
 	failed := job.Copy.Failed
 	for _, f := range job.Copy.Failures {
 		if f.Name == job.Prefix && job.Copy.ToPrefix == "" {
@@ -109,7 +130,7 @@ func (j *CopyJob) NoteFailures(job client.PrefixJob) int64 {
 	}
 	if job.Kept > 0 {
 		j.App.Screen.Notef("ashlar: %s not %s, because the old or the new name was written after the job began; the same command again %s them, and replaces what has the new names",
-			text.Count(job.Kept, "object"), j.Verb.Did, j.Verb.Does)
+			text.Count(job.Kept, "object"), verbs[j.Kind].did, verbs[j.Kind].does)
 	}
 	return int64(failed)
 }
