@@ -62,7 +62,7 @@ var rooms = []room{
 	{program + "copy/heal", withSDK("blockserver/store/...", program+"copy/export")},
 	{program + "copy/replicate", withSDK(program+"copy/heal", program+"setup/identitysetting", program+"copy/transfer")},
 	{program + "minio/minioimport", withSDK(program + "setup/apply")},
-	{program + "minio/miniomode", withSDK(program+"setup/apply", program+"app/keyfile", program+"minio/minioimport", program+"minio/movein", program+"server/disks", program+"server/ports")},
+	{program + "minio/miniomode", withSDK(program+"app", program+"report/movestatus", program+"server", program+"server/control", program+"server/machine", program+"setup/apply", program+"app/keyfile", program+"minio/minioimport", program+"minio/movein", program+"server/disks", program+"server/ports")},
 	{program + "minio/movein", withSDK("blockserver/durable", "blockserver/store", "metaserver/state/...", program+"minio/minioimport", program+"report/movestatus", program+"server/disks")},
 	{program + "report/movestatus", []string{"protocol/pb"}},
 	{program + "copy/transfer/localfs", withSDK(program+"app", program+"copy/transfer/filter")},
@@ -109,6 +109,11 @@ var rooms = []room{
 		withSDK("metaserver/api/findings", program+"app", program+"report", program+"server/control", program+"server/diagnosis",
 			program+"server/disks", program+"server/monitor"),
 	},
+	{
+		program + "server/tryout",
+		withSDK("blockserver/store", program+"app", program+"app/keyfile", program+"app/spill", program+"console/overview", program+"console/web",
+			program+"copy/transfer/...", program+"server/..."),
+	},
 	{program + "server/ports", []string{"protocol"}},
 	{program + "server/aside", nil},
 	{program + "server/control", []string{"protocol"}},
@@ -123,7 +128,7 @@ var rooms = []room{
 		withSDK("metaserver/state", program+"recovery/backup", program+"recovery/inventory", program+"recovery/giveup",
 			program+"server/disks", program+"server/ports", program+"server/repair"),
 	},
-	{program + "server", withSDK("blockserver", "metaserver", "metaserver/api/admin", program+"setup/apply", program+"console", program+"console/overview", program+"console/web", program+"recovery/giveup",
+	{program + "server", withSDK(program+"app", "blockserver", "metaserver", "metaserver/api/admin", program+"setup/apply", program+"console", program+"console/overview", program+"console/web", program+"recovery/giveup",
 		program+"report/movestatus", program+"server/...")},
 
 	// The console. It knows nothing of the server, and its sections meet only in web.

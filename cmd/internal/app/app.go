@@ -106,6 +106,9 @@ type App struct {
 // New makes an App that prints where cfg says.
 func New(cfg Config) *App {
 	noColor, _ := cfg.Env("NO_COLOR")
+	if cfg.Environ == nil {
+		cfg.Environ = func() []string { return nil }
+	}
 	return &App{Config: cfg, Screen: terminal.New(cfg.Out, cfg.Err, noColor)}
 }
 
@@ -141,14 +144,10 @@ func (a *App) ApplySettings(cmd *cobra.Command) error {
 	a.Screen.JSON = a.output == "json"
 	a.hasGivenTimeout = config.IsGiven(cmd, "connect-timeout")
 	a.useLogin(cmd)
-	if a.Environ != nil {
-		config.WarnOfMistyped(cmd.Root(), a.Environ(), places.Warn)
-	}
+	config.WarnOfMistyped(cmd.Root(), a.Environ(), places.Warn)
 	config.WarnOfLists(cmd, places.Warn)
 	config.WarnOfMinutes(cmd, places.Warn)
-	for _, text := range warnings {
-		a.Screen.Notef("ashlar: warning: %s", text)
-	}
+	a.Screen.Warn(warnings...)
 	if a.noProgress {
 		a.Screen.Live = false
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/ashlar/ashlar/blockserver"
+	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/internal/server/machine"
 	"github.com/ashlar/ashlar/internal/pacing/memlimit"
@@ -42,4 +43,12 @@ func DivideMemory(process gateway.Resources, cfg *machine.Config) gateway.Resour
 	cfg.MetadataCache = cmp.Or(cfg.MetadataCache, min(max(caches/metaservers, MinMetadataCache), usualMetadataCache))
 	process.Reserved = blocks + metaservers*cfg.MetadataCache
 	return process
+}
+
+// LimitProcess keeps this process within its memory. It must precede any server or client, because they size their
+// shares when they start.
+func LimitProcess(process gateway.Resources) {
+	memlimit.Set(memlimit.Limit(process.Memory))
+	memlimit.LimitGarbage()
+	app.LimitMemory(process.MaxHeap())
 }

@@ -2,8 +2,11 @@ package server
 
 import (
 	"context"
+	"maps"
 	"slices"
+	"time"
 
+	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/internal/server/disks"
@@ -76,4 +79,34 @@ func ReportRefusedStart(ctx context.Context, n *notify.Notifier, folders []strin
 	// An empty mount point must stay empty.
 	lacksStore := func(dir string) bool { return !disks.HasAnyStore([]string{dir}) }
 	n.ReportExit(ctx, "", []*pb.Finding{f}, slices.DeleteFunc(slices.Clone(folders), lacksStore))
+}
+
+// notifyTestTimeout is longer than the server waits for a receiver.
+const notifyTestTimeout = time.Minute
+
+// SendTestMessages makes each server of this machine send a message to its receivers.
+func SendTestMessages(ctx context.Context, a *app.App) (results []notify.Result, err error) {
+	sockets := monitor.ListRunning(a.RoleMemories()...)
+	if logins := a.LocalServers(); len(logins) > 0 {
+		sockets[""] = logins[0]
+	}
+	if len(sockets) == 0 {
+		return nil, app.WithHint(protocol.Errorf(protocol.Unavailable, "no server of this user runs on this machine"), "run this on the server's machine, as its user or as root")
+	}
+	for _, sender := range slices.Sorted(maps.Keys(sockets)) {
+		var own []notify.Result
+		sending, cancel := context.WithTimeout(ctx, notifyTestTimeout)
+		err := control.Call(sending, sockets[sender], notify.PathTest, struct{}{}, &own)
+		cancel()
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range own {
+			if sender != "" {
+				r.Receiver += ", from " + sender
+			}
+			results = append(results, r)
+		}
+	}
+	return results, nil
 }

@@ -4,7 +4,13 @@ import (
 	"context"
 	"sync"
 
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/ashlar/ashlar/blockserver"
+	"github.com/ashlar/ashlar/cmd/internal/server/machine"
 	"github.com/ashlar/ashlar/cmd/internal/server/role"
+	"github.com/ashlar/ashlar/internal/security/atrest"
+	"github.com/ashlar/ashlar/metaserver"
 )
 
 // RunRole is [Run] for a process with a single role, which serve runs until ctx is done. An error has the type
@@ -28,4 +34,49 @@ func RunRole(ctx context.Context, cfg role.Config, serve func(context.Context, *
 		return &Failure{err, found}
 	}
 	return err
+}
+
+// ServeMetaserver runs the metaserver of p. It completes cfg, whose callbacks may read the keys.
+func ServeMetaserver(ctx context.Context, p *role.Process, cfg *metaserver.Config, rootKey atrest.Settings) error {
+	cfg.IsStopping = p.IsStopping
+	cfg.Beside = func(ctx context.Context, s *metaserver.Server) {
+		var beside sync.WaitGroup
+		defer beside.Wait()
+		beside.Go(func() { machine.RunBeside(ctx, s, cfg.BackupEvery, cfg.Logger) })
+		p.WatchMetaserver(ctx, s)
+	}
+	return p.ServeOnDisks(ctx, !cfg.RefuseEmpty || cfg.RestoreFrom != "", func() (err error) {
+		if err := p.CheckJoinOfFolders(ctx, cfg.Token); err != nil {
+			return err
+		}
+		if cfg.RefuseEmpty && len(cfg.Join) > 0 {
+			if err := p.RefuseMistypedFolder(cfg.Token); err != nil {
+				return err
+			}
+		}
+		cfg.OtherMetrics = p.NewMetrics()
+		if cfg.Keys, err = loadRoleKeys(ctx, rootKey, withoutStores(cfg.Dir), cfg.Logger); err != nil {
+			return err
+		}
+		return ExplainPort(metaserver.Run(ctx, *cfg),
+			ListenFlag{"client-listen", cfg.ClientListen}, ListenFlag{"raft-listen", cfg.RaftListen}, ListenFlag{"admin-listen", cfg.AdminListen})
+	})
+}
+
+// ServeBlockserver runs the blockserver of p.
+func ServeBlockserver(ctx context.Context, p *role.Process, cfg blockserver.Config, rootKey atrest.Settings) error {
+	metrics := p.NewMetrics()
+	cfg.Beside, cfg.OtherMetrics = p.WatchBlockserver, func() prometheus.Gatherer { return metrics }
+	cfg.IsStopping = p.IsStopping
+	p.HandleForget()
+	return p.ServeOnDisks(ctx, cfg.Format, func() (err error) {
+		if err := p.CheckJoinOfFolders(ctx, cfg.Token); err != nil {
+			return err
+		}
+		if cfg.Keys, err = loadRoleKeys(ctx, rootKey, listNewFolders(cfg), cfg.Logger); err != nil {
+			return err
+		}
+		err = p.NameMemberFolders(blockserver.Run(ctx, cfg))
+		return ExplainPort(err, ListenFlag{"listen", cfg.Listen})
+	})
 }

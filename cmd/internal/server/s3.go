@@ -323,3 +323,14 @@ func EndpointOf(listener net.Listener, certificate gateway.CertificateSource) st
 	}
 	return "https://" + net.JoinHostPort(certificate.HostFor(host), port)
 }
+
+// GatewayStarted is the JSON output of `ashlar s3`, printed once when the gateway is up. It includes credentials only if the
+// command generated them.
+type GatewayStarted struct {
+	Endpoint  string `json:"endpoint"`
+	AccessKey string `json:"access_key,omitempty"`
+	SecretKey string `json:"secret_key,omitempty"`
+	Websites  string `json:"websites,omitempty"`
+
+	UsesClusterCA bool `json:"-"`
+}

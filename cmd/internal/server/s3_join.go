@@ -12,6 +12,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/internal/server/role"
@@ -186,4 +188,37 @@ func (l *GatewayLogin) enroll(ctx context.Context, why error) error {
 // AdviseToRejoin adds the next step to a refusal of the certificate.
 func AdviseToRejoin(why error) error {
 	return joining.NeedToken(protocol.Errorf(protocol.KindOf(why), "%s; %s", protocol.AsError(why).Detail, rejoinAdvice))
+}
+
+// OpenGateway opens the ports of a gateway, whether it joins or not. configFile is as for Prepare.
+func (l *GatewayLogin) OpenGateway(address, configFile string, cfg GatewayConfig) (*Gateway, error) {
+	if !l.IsWanted() {
+		return OpenGateway(address, cfg)
+	}
+	if err := l.Prepare(configFile); err != nil {
+		return nil, err
+	}
+	g, err := OpenJoiningGateway(address, l.Dir, cfg)
+	if err == nil {
+		l.Hosts, l.Logger = g.IssuedHosts(), cfg.S3.Logger
+	}
+	return g, err
+}
+
+// OpenClient connects to the cluster. A gateway that joins gets its certificate first.
+func (l *GatewayLogin) OpenClient(ctx context.Context, a *app.App) (*client.Client, error) {
+	if !l.IsWanted() {
+		return a.OpenClient(ctx)
+	}
+	if err := l.Obtain(ctx); err != nil {
+		return nil, err
+	}
+	if err := a.UseLoginFile(l.Path()); err != nil {
+		return nil, err
+	}
+	c, err := a.OpenClient(ctx)
+	if protocol.KindOf(err) == protocol.Unauthorized {
+		err = AdviseToRejoin(err)
+	}
+	return c, err
 }

@@ -72,11 +72,7 @@ func (f *importFlags) importFolders(cmd *cobra.Command, a *app.App, m s3.Import,
 }
 
 func readMinIOSecrets(cmd *cobra.Command, a *app.App) (s3.MinIOFolders, map[string]string, error) {
-	var environ []string
-	if a.Environ != nil {
-		environ = a.Environ()
-	}
-	folders, variables, err := miniomode.ReadSecrets(environ, cmd.Flag("source-key").Value.String())
+	folders, variables, err := miniomode.ReadSecrets(a.Environ(), cmd.Flag("source-key").Value.String())
 	if err != nil {
 		err = app.WithHint(err, "for MinIO's folders, --source-key names a file with lines such as MINIO_ROOT_USER=NAME")
 	}

@@ -6,7 +6,6 @@ import (
 	"net"
 	"strings"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/blockserver"
@@ -67,7 +66,7 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 			}
 			cfg.RefuseEmpty = !cfg.Format
 			process := gateway.FindResources()
-			limitProcess(process)
+			server.LimitProcess(process)
 			cfg.MaxMemory = min(max(process.Memory/2, blockserver.MinMaxMemory), blockserver.DefaultMaxMemory)
 			if maxMemory != "" {
 				n, err := parseMemory("max-memory", maxMemory)
@@ -97,20 +96,7 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 			}
 			single := singleRole{Start: start, rootKey: rootKey, notify: receivers, ledger: "blockserver " + cfg.Listen, logger: logger, badHost: badHost}
 			return single.run(cmd, a, func(ctx context.Context, p *role.Process) error {
-				metrics := p.NewMetrics()
-				cfg.Beside, cfg.OtherMetrics = p.WatchBlockserver, func() prometheus.Gatherer { return metrics }
-				cfg.IsStopping = p.IsStopping
-				p.HandleForget()
-				return p.ServeOnDisks(ctx, cfg.Format, func() (err error) {
-					if err := p.CheckJoin(ctx, start.ReadCluster(), start.Folders, cfg.Token); err != nil {
-						return err
-					}
-					if cfg.Keys, err = loadRoleKeys(ctx, a, rootKey, listNewFolders(cfg), logger); err != nil {
-						return err
-					}
-					err = p.NameMemberFolders(blockserver.Run(ctx, cfg))
-					return server.ExplainPort(err, server.ListenFlag{Name: "listen", Address: cfg.Listen})
-				})
+				return server.ServeBlockserver(ctx, p, cfg, rootKey.WithCredential(a.Env))
 			})
 		},
 	}

@@ -152,7 +152,7 @@ func (f *consoleFlags) openPort(logger *slog.Logger) (port *server.ConsolePort, 
 func (f *consoleFlags) connect(ctx context.Context, a *app.App) (cfg web.Config, err error) {
 	process := gateway.FindResources()
 	process.Memory = min(process.Memory, consoleMemory)
-	limitProcess(process)
+	server.LimitProcess(process)
 	if cfg.Key, err = a.Key(); err != nil {
 		return cfg, err
 	}

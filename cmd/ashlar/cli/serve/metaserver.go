@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"sync"
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/ashlar/ashlar/client/s3/adoption"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/config"
@@ -142,7 +140,7 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 		{"raft", 7410, &m.cfg.RaftListen, &m.cfg.RaftAdvertise},
 		{"admin", 7430, &m.cfg.AdminListen, &m.cfg.AdminAdvertise},
 	}
-	limitProcess(gateway.FindResources())
+	server.LimitProcess(gateway.FindResources())
 	addAdminPort(m.cfg.Join)
 	badHost := listenAt(cmd, m.host, ports)
 	if m.cfg.Replica.LogInSegments, err = parseRaftLog(m.raftLog); err != nil {
@@ -187,37 +185,8 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 	single := singleRole{Start: start, rootKey: m.rootKey, notify: m.notify, ledger: m.cfg.AdminListen, logger: logger, badHost: badHost}
 	return single.run(cmd, a, func(ctx context.Context, p *role.Process) error {
 		control.Handle(p.Control(), role.PathInvitation, func(context.Context, struct{}) (*invitation, error) { return invited.Load(), nil })
-		return p.ServeOnDisks(ctx, m.format || m.cfg.RestoreFrom != "", func() error {
-			if err := p.CheckJoin(ctx, start.ReadCluster(), start.Folders, m.cfg.Token); err != nil {
-				return err
-			}
-			return m.serve(ctx, a, p)
-		})
+		return server.ServeMetaserver(ctx, p, &m.cfg, m.rootKey.WithCredential(a.Env))
 	})
-}
-
-func (m *metaserverFlags) serve(ctx context.Context, a *app.App, p *role.Process) (err error) {
-	if !m.format && len(m.cfg.Join) > 0 {
-		if err := p.RefuseMistypedFolder(m.cfg.Token); err != nil {
-			return err
-		}
-	}
-	m.cfg.OtherMetrics = p.NewMetrics()
-	m.cfg.Beside = func(ctx context.Context, s *metaserver.Server) {
-		var beside sync.WaitGroup
-		defer beside.Wait()
-		beside.Go(func() { adoption.Run(ctx, s, m.cfg.Logger) })
-		if m.cfg.BackupEvery > 0 {
-			beside.Go(func() { backup.Run(ctx, s, m.cfg.BackupEvery, m.cfg.Logger) })
-		}
-		p.WatchMetaserver(ctx, s)
-	}
-	if m.cfg.Keys, err = loadRoleKeys(ctx, a, m.rootKey, withoutStores(m.cfg.Dir), m.cfg.Logger); err != nil {
-		return err
-	}
-	m.cfg.IsStopping = p.IsStopping
-	return server.ExplainPort(metaserver.Run(ctx, m.cfg), server.ListenFlag{Name: "client-listen", Address: m.cfg.ClientListen},
-		server.ListenFlag{Name: "raft-listen", Address: m.cfg.RaftListen}, server.ListenFlag{Name: "admin-listen", Address: m.cfg.AdminListen})
 }
 
 // bindRaftFlags adds hidden flags for tests. With them, tests can cause what is rare with the defaults: a follower

@@ -1,12 +1,9 @@
 package serve
 
 import (
-	"cmp"
-	"context"
 	"fmt"
 	"log/slog"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -56,7 +53,7 @@ func minioCommand(a *app.App, server *cobra.Command, f *serverFlags) *cobra.Comm
 				args = args[1:]
 			}
 			switch line.Bitnami = len(args) == 0; {
-			case line.Bitnami && !miniomode.IsConfigured(listEnviron(a)):
+			case line.Bitnami && !miniomode.IsConfigured(a.Environ()):
 				return cmd.Help()
 			case line.Bitnami:
 			case args[0] != "server":
@@ -66,7 +63,7 @@ func minioCommand(a *app.App, server *cobra.Command, f *serverFlags) *cobra.Comm
 				line.Folders = args[1:]
 			}
 			line.Place = advice.OfServer(a.Env)
-			if f.minio, err = miniomode.Translate(line, listEnviron(a)); err != nil {
+			if f.minio, err = miniomode.Translate(line, a.Environ()); err != nil {
 				return err
 			}
 			if err := f.minio.TrustCAs(); err != nil {
@@ -110,13 +107,6 @@ func minioCommand(a *app.App, server *cobra.Command, f *serverFlags) *cobra.Comm
 	return cmd
 }
 
-func listEnviron(a *app.App) []string {
-	if a.Environ == nil {
-		return nil
-	}
-	return a.Environ()
-}
-
 // setFromMinIO sets the flags of server from the MinIO configuration. Ashlar's own settings take precedence, so they
 // can override MinIO's permissive defaults.
 func (f *serverFlags) setFromMinIO(server *cobra.Command, a *app.App) error {
@@ -137,13 +127,15 @@ func (f *serverFlags) setFromMinIO(server *cobra.Command, a *app.App) error {
 			return protocol.Errorf(protocol.InvalidArgument, "%w", err)
 		}
 	}
-	if err := f.setStoreAside(); err != nil {
+	m.MayHaveOtherFolders = f.cfg.Listen != "" || len(f.metadataDirs) > 0
+	if err := m.SetAsideIfChosen(); err != nil {
 		return err
 	}
 	if f.cfg.Keys.Root = m.RootKey; m.RootKey != nil && f.rootKey.WithCredential(a.Env) != (atrest.Settings{}) {
 		return protocol.Errorf(protocol.InvalidArgument, "MINIO_KMS_SECRET_KEY and Ashlar's own settings both name a root key; remove one")
 	}
-	return f.allowReset(a.ServerMemory())
+	f.cfg.Memory = a.ServerMemory()
+	return m.AllowReset(&f.cfg)
 }
 
 func (f *serverFlags) describeForMove() movein.Server {
@@ -184,63 +176,10 @@ func announceAsMinIO(cmd *cobra.Command, a *app.App, log *slog.Logger, s server.
 	}
 }
 
-// allowReset begins a new store if all folders were emptied, which is how test setups reset MinIO.
-func (f *serverFlags) allowReset(memory string) error {
-	m := f.minio
-	if f.cfg.Format || disks.HasAnyStore(m.Disks) {
-		return nil
-	}
-	for _, disk := range m.Disks {
-		// Check the parent directory too: `ashlar server` may have stored its data directly in the data folder, not in
-		// this subfolder.
-		if err := cmp.Or(disks.CheckMounted(memory, disk), disks.CheckMounted(memory, filepath.Dir(disk))); err != nil {
-			return err
-		}
-	}
-	isKept := func(dir string) bool { return !disks.WasEmptied(memory, dir) }
-	if !f.mayHaveOtherFolders() && !slices.ContainsFunc(m.Disks, isKept) {
-		f.cfg.Format = true
-		m.Warnings = append(m.Warnings, "the store of an earlier start is no longer in "+strings.Join(m.Disks, " ")+"; starting with an empty one")
-	}
-	return nil
-}
-
-func (f *serverFlags) setStoreAside() error {
-	if !f.minio.WantsAgain() {
-		return nil
-	}
-	if f.mayHaveOtherFolders() {
-		return protocol.Errorf(protocol.InvalidArgument, "this store may have other machines or metadata folders, so it is not set aside automatically; "+
-			"rename those folders and %s, and start once with --format", strings.Join(f.minio.Disks, " "))
-	}
-	return f.minio.SetAside()
-}
-
-func (f *serverFlags) mayHaveOtherFolders() bool {
-	return f.cfg.Listen != "" || len(f.metadataDirs) > 0
-}
-
-// serveOrBeginAgain is server.Run. If that refuses an outdated store that has never served a client, it starts with a new one.
-func (f *serverFlags) serveOrBeginAgain(ctx context.Context, a *app.App, cfg server.Config) error {
-	refusal := server.Run(ctx, cfg)
-	if refusal == nil || f.minio == nil || f.mayHaveOtherFolders() {
-		return refusal
-	}
-	if err := f.minio.SetAsideUnserved(refusal); err != nil {
-		return err
-	}
-	cfg.Machine.Logger.Warn("Ashlar's store is set aside, and the move begins again; `ashlar doctor` names its folders", "why", refusal)
-	if err := f.allowReset(a.ServerMemory()); err != nil {
-		return err
-	}
-	cfg.Machine.Format = f.cfg.Format
-	return server.Run(ctx, cfg)
-}
-
 // logMinIO describes MinIO mode, or mentions it if MinIO's variables are set outside it.
 func (f *serverFlags) logMinIO(a *app.App, log *slog.Logger) {
 	if f.minio == nil {
-		if names := miniomode.ListVariables(listEnviron(a)); len(names) > 0 {
+		if names := miniomode.ListVariables(a.Environ()); len(names) > 0 {
 			log.Warn("`ashlar server` does not take its settings from MinIO's variables; `ashlar minio server DIR` does", "variables", strings.Join(names, ","))
 		}
 		return

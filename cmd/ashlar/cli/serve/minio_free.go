@@ -13,7 +13,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/minio/miniomode"
 	"github.com/ashlar/ashlar/cmd/internal/minio/movein"
 	"github.com/ashlar/ashlar/cmd/internal/report/movestatus"
-	"github.com/ashlar/ashlar/cmd/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/text"
@@ -39,7 +38,7 @@ func minioFreeCommand(a *app.App) *cobra.Command {
 		Example: "  ashlar minio free /data\n  ashlar minio free /data{1...4} --yes",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			source, _, err := miniomode.ReadSecrets(listEnviron(a), "")
+			source, _, err := miniomode.ReadSecrets(a.Environ(), "")
 			if err != nil {
 				return err
 			}
@@ -54,7 +53,7 @@ func minioFreeCommand(a *app.App) *cobra.Command {
 					Keep:      func(item, why string) { printKept(a, item, why) },
 					Supersede: func(item string) { printSuperseded(a, item) },
 					Await:     func(item string) { a.Screen.Notef("waiting for the end of a download of %s", text.SafeName(item)) },
-					AskServer: func(ctx context.Context, o movestatus.Order) []string { return askServers(ctx, a, o) },
+					AskServer: func(ctx context.Context, o movestatus.Order) []string { return miniomode.AskServers(ctx, a, o) },
 				}.Run(cmd.Context())
 				count.Done()
 				if err != nil {
@@ -72,17 +71,6 @@ func minioFreeCommand(a *app.App) *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "delete MinIO's files after the verification; this cannot be undone")
 	return cmd
-}
-
-// askServers returns the originals that clients are reading. A server that does not respond serves none.
-func askServers(ctx context.Context, a *app.App, o movestatus.Order) (downloads []string) {
-	for _, login := range a.LocalServers() {
-		var status movestatus.Status
-		if control.Call(ctx, login, movestatus.Path, o, &status) == nil {
-			downloads = append(downloads, status.Downloads...)
-		}
-	}
-	return downloads
 }
 
 func printKept(a *app.App, item, why string) {

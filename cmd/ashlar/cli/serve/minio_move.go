@@ -1,12 +1,10 @@
 package serve
 
 import (
-	"context"
-	"errors"
-
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/minio/miniomode"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/cmd/internal/report/movestatus"
 	"github.com/ashlar/ashlar/cmd/internal/server/control"
@@ -33,7 +31,7 @@ func minioMoveCommand(a *app.App) *cobra.Command {
 			if order.Until != "" && order.Choice != movestatus.Resume {
 				return protocol.Errorf(protocol.InvalidArgument, "--until applies only to `ashlar minio move resume`")
 			}
-			login, err := findMovingServer(cmd.Context(), a)
+			login, err := miniomode.FindMovingServer(cmd.Context(), a)
 			if err != nil {
 				return err
 			}
@@ -46,37 +44,6 @@ func minioMoveCommand(a *app.App) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&order.Until, "until", "", "pause again after this `bucket/name`, which need not exist")
 	return cmd
-}
-
-// findMovingServer returns the login of the server in MinIO mode. Of several, it takes the one whose move has not ended.
-func findMovingServer(ctx context.Context, a *app.App) (string, error) {
-	var ended, unfinished []string
-	var failure error
-	for _, login := range a.LocalServers() {
-		var status movestatus.Status
-		switch err := control.Call(ctx, login, movestatus.Path, movestatus.Order{}, &status); {
-		case errors.Is(err, control.ErrNoServer), protocol.KindOf(err) == protocol.Unsupported: // It is not in MinIO mode.
-		case err != nil:
-			failure = err
-		case status.State == movestatus.Ended:
-			ended = append(ended, login)
-		default:
-			unfinished = append(unfinished, login)
-		}
-	}
-	switch {
-	case len(unfinished) > 1:
-		return "", protocol.Errorf(protocol.Conflict, "%d servers of this user are moving in from MinIO; stop all but one, or choose with ASHLAR_MINIO_MOVE at a restart",
-			len(unfinished))
-	case len(unfinished) == 1:
-		return unfinished[0], nil
-	case failure != nil:
-		return "", failure
-	case len(ended) > 0:
-		return ended[0], nil
-	}
-	return "", app.WithHint(protocol.Errorf(protocol.Unavailable, "no `ashlar minio server` of this user runs on this machine"),
-		"run this on the server's machine or in its container, as its user")
 }
 
 func printMove(a *app.App, s movestatus.Status) error {

@@ -2,24 +2,17 @@ package serve
 
 import (
 	"context"
-	"log/slog"
-	"maps"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/ashlar/ashlar/cmd/internal/app"
-	"github.com/ashlar/ashlar/cmd/internal/server/control"
-	"github.com/ashlar/ashlar/cmd/internal/server/monitor"
+	"github.com/ashlar/ashlar/cmd/internal/server"
 	"github.com/ashlar/ashlar/cmd/internal/server/notify"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
-
-// notifyTestTimeout is longer than the server waits for a receiver.
-const notifyTestTimeout = time.Minute
 
 func bindNotify(f *pflag.FlagSet, cfg *notify.Config) {
 	f.StringArrayVar(&cfg.URLs, "notify", nil,
@@ -27,12 +20,6 @@ func bindNotify(f *pflag.FlagSet, cfg *notify.Config) {
 	f.StringVar(&cfg.Command, "notify-command", "", "`command` that gets the same messages as mail on standard input; it runs without a shell")
 	f.DurationVar(&cfg.Every, "notify-every", 0, "`time` between two checks for problems; for tests")
 	_ = f.MarkHidden("notify-every")
-}
-
-// newNotifier returns the notifier of the server that listens at address.
-func newNotifier(a *app.App, cfg notify.Config, address string, logger *slog.Logger) (*notify.Notifier, error) {
-	cfg.Dir, cfg.Server, cfg.Logger = a.ServerMemory(), address, logger
-	return notify.New(cfg)
 }
 
 // NotifyCommand returns `ashlar notify`.
@@ -52,25 +39,9 @@ func NotifyCommand(a *app.App) *cobra.Command {
 }
 
 func testReceivers(ctx context.Context, a *app.App) error {
-	sockets := monitor.ListRunning(a.RoleMemories()...)
-	if logins := a.LocalServers(); len(logins) > 0 {
-		sockets[""] = logins[0]
-	}
-	if len(sockets) == 0 {
-		return app.WithHint(protocol.Errorf(protocol.Unavailable, "no server of this user runs on this machine"), "run this on the server's machine, as its user or as root")
-	}
-	var results []notify.Result
-	for _, sender := range slices.Sorted(maps.Keys(sockets)) {
-		own, err := sendTestMessage(ctx, sockets[sender])
-		if err != nil {
-			return err
-		}
-		for _, r := range own {
-			if sender != "" {
-				r.Receiver += ", from " + sender
-			}
-			results = append(results, r)
-		}
+	results, err := server.SendTestMessages(ctx, a)
+	if err != nil {
+		return err
 	}
 	if len(results) == 0 {
 		return protocol.Errorf(protocol.InvalidArgument, "the running server has no receiver; restart it with --notify URL or --notify-command")
@@ -83,13 +54,6 @@ func testReceivers(ctx context.Context, a *app.App) error {
 			"repair the receiver, or correct its setting and restart the server")
 	}
 	return nil
-}
-
-func sendTestMessage(ctx context.Context, socket string) (results []notify.Result, err error) {
-	ctx, cancel := context.WithTimeout(ctx, notifyTestTimeout)
-	defer cancel()
-	err = control.Call(ctx, socket, notify.PathTest, struct{}{}, &results)
-	return results, err
 }
 
 func printResults(a *app.App, results []notify.Result) error {

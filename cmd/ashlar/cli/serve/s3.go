@@ -146,35 +146,7 @@ func (f *s3Flags) openGateway(a *app.App, logger *slog.Logger) (*server.Gateway,
 			return nil, err
 		}
 	}
-	if !f.login.IsWanted() {
-		return server.OpenGateway(address, f.config(logger))
-	}
-	if err := f.login.Prepare(a.ConfigFile); err != nil {
-		return nil, err
-	}
-	g, err := server.OpenJoiningGateway(address, f.login.Dir, f.config(logger))
-	if err == nil {
-		f.login.Hosts, f.login.Logger = g.IssuedHosts(), logger
-	}
-	return g, err
-}
-
-// openClient connects to the cluster. A gateway that joins gets its certificate first.
-func (f *s3Flags) openClient(ctx context.Context, a *app.App) (*client.Client, error) {
-	if !f.login.IsWanted() {
-		return a.OpenClient(ctx)
-	}
-	if err := f.login.Obtain(ctx); err != nil {
-		return nil, err
-	}
-	if err := a.UseLoginFile(f.login.Path()); err != nil {
-		return nil, err
-	}
-	c, err := a.OpenClient(ctx)
-	if protocol.KindOf(err) == protocol.Unauthorized {
-		err = server.AdviseToRejoin(err)
-	}
-	return c, err
+	return f.login.OpenGateway(address, a.ConfigFile, f.config(logger))
 }
 
 func (f *s3Flags) serve(ctx context.Context, a *app.App, logger *slog.Logger, ready func(*client.Client)) error {
@@ -197,7 +169,7 @@ func (f *s3Flags) serve(ctx context.Context, a *app.App, logger *slog.Logger, re
 	}()
 	try := func(ctx context.Context) (err error) {
 		if c == nil {
-			c, err = f.openClient(ctx, a)
+			c, err = f.login.OpenClient(ctx, a)
 			app.LimitMemory(f.heapTarget) // replaces the memory limit of short-lived commands
 		}
 		if err == nil && keys == nil {
@@ -215,22 +187,11 @@ func (f *s3Flags) serve(ctx context.Context, a *app.App, logger *slog.Logger, re
 	}
 	return g.Serve(ctx, connect, func() error {
 		ready(c)
-		return f.announce(a, s3Gateway{Endpoint: g.URL(), Websites: g.WebsiteURL(), usesClusterCA: g.UsesClusterCA()}, keys, shown)
+		return f.announce(a, server.GatewayStarted{Endpoint: g.URL(), Websites: g.WebsiteURL(), UsesClusterCA: g.UsesClusterCA()}, keys, shown)
 	})
 }
 
-// s3Gateway is the JSON output of `ashlar s3`, printed once when the gateway is up. It includes credentials only if the
-// command generated them.
-type s3Gateway struct {
-	Endpoint  string `json:"endpoint"`
-	AccessKey string `json:"access_key,omitempty"`
-	SecretKey string `json:"secret_key,omitempty"`
-	Websites  string `json:"websites,omitempty"`
-
-	usesClusterCA bool
-}
-
-func (f *s3Flags) announce(a *app.App, at s3Gateway, keys s3.Keys, shown s3.OneKey) error {
+func (f *s3Flags) announce(a *app.App, at server.GatewayStarted, keys s3.Keys, shown s3.OneKey) error {
 	endpoint := at.Endpoint
 	if a.Screen.JSON {
 		at.AccessKey, at.SecretKey = shown.ID, shown.Secret
@@ -249,7 +210,7 @@ func (f *s3Flags) announce(a *app.App, at s3Gateway, keys s3.Keys, shown s3.OneK
 	if f.keyFile != "" {
 		a.Screen.Printf("They sign with the key in %s, which has its SECRET.\n\n", text.SafeName(f.keyFile))
 	}
-	if at.usesClusterCA {
+	if at.UsesClusterCA {
 		a.Screen.Printf("%s", caLines)
 	}
 	a.Screen.Printf("In another terminal:\n\n%s  aws s3 cp FILE s3://docs/first\n\n^C stops the gateway.\n", formatClientLines(endpoint, f.region, id, secret))

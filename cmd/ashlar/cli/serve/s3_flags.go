@@ -91,7 +91,7 @@ func (f *gatewayFlags) check(cmd *cobra.Command, logger *slog.Logger, process ga
 		logger.Warn("at full load, this process may need more memory than it may use; raise its limit, or lower --max-memory and the caches",
 			"needs", text.Size(uint64(need)), "limit", text.Size(uint64(process.Memory)))
 	}
-	limitProcess(process)
+	server.LimitProcess(process)
 	f.heapTarget = process.HeapTarget(f.limits)
 	f.maxBudget = process.MaxMemoryBudget(f.limits)
 	if f.proxies, err = s3.ParseProxies(f.trustedProxies); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/server"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -39,7 +40,7 @@ func TestAnnounce(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		a := app.New(app.Config{Out: &out, Err: io.Discard, Env: func(string) (string, bool) { return "", false }})
-		if err := (&s3Flags{keyFile: c.file, gatewayFlags: gatewayFlags{region: "here"}}).announce(a, s3Gateway{Endpoint: "http://127.0.0.1:1"}, c.keys, c.shown); err != nil {
+		if err := (&s3Flags{keyFile: c.file, gatewayFlags: gatewayFlags{region: "here"}}).announce(a, server.GatewayStarted{Endpoint: "http://127.0.0.1:1"}, c.keys, c.shown); err != nil {
 			t.Fatal(err)
 		}
 		for _, want := range []string{"AWS_ENDPOINT_URL=http://127.0.0.1:1 AWS_REGION=here\n", "AWS_ACCESS_KEY_ID=" + c.id + "\n", "AWS_SECRET_ACCESS_KEY=" + c.secret + "\n", c.explanation} {

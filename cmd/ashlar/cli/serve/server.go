@@ -168,7 +168,8 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 		return err
 	}
 	defer service.Close()
-	notifier, err := newNotifier(a, f.notify, f.cfg.Listen+":"+strconv.Itoa(f.cfg.BasePort), logger)
+	f.notify.Dir, f.notify.Server, f.notify.Logger = a.ServerMemory(), f.cfg.Listen+":"+strconv.Itoa(f.cfg.BasePort), logger
+	notifier, err := notify.New(f.notify)
 	if err != nil {
 		return err
 	}
@@ -202,7 +203,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	f.cfg.KeyIDs = setup.ListKeyIDs()
 	f.logMinIO(a, logger)
 	cfg := server.Config{
-		Machine: f.cfg, RootKey: dropDestroyedKey(f.rootKey.WithCredential(a.Env), logger), Gateway: f.gateway.config(logger),
+		Machine: f.cfg, RootKey: server.DropDestroyedKey(f.rootKey.WithCredential(a.Env), logger), Gateway: f.gateway.config(logger),
 		S3Listen: f.s3Listen, Console: f.console, StopWait: f.stopWait, Setup: setup, Logins: a, Notifier: notifier,
 		Interactive: terminal.IsTerminal(out), IsJournal: systemd.IsJournal(out, a.Env), Ready: service.Ready,
 		Announce: func(s server.Started) error {
@@ -212,12 +213,13 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 			return printWelcome(a, out, s, f.gateway.region)
 		},
 	}
-	if f.minio != nil {
-		f.minio.SetServer(f.describeForMove())
-		cfg.Machine.KeyIDs = append(cfg.Machine.KeyIDs, f.minio.ListKeyIDs()...)
-		cfg.Provisioner, cfg.Gateway.NoIssuedCertificate = f.minio, f.gateway.allowHTTP
+	if f.minio == nil {
+		return addSteps(server.Run(cmd.Context(), cfg))
 	}
-	return addSteps(f.serveOrBeginAgain(cmd.Context(), a, cfg))
+	f.minio.SetServer(f.describeForMove())
+	cfg.Machine.KeyIDs = append(cfg.Machine.KeyIDs, f.minio.ListKeyIDs()...)
+	cfg.Provisioner, cfg.Gateway.NoIssuedCertificate = f.minio, f.gateway.allowHTTP
+	return addSteps(f.minio.Serve(cmd.Context(), cfg))
 }
 
 // parseMetadataDirs parses the values of --metadata-dir strictly, because a misread value would move the metadata to an

@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/minio/movein"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/cmd/internal/server"
+	"github.com/ashlar/ashlar/cmd/internal/server/monitor"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 )
@@ -52,11 +53,7 @@ func findPlace(cmd *cobra.Command, a *app.App, rootKey atrest.Settings, args []s
 // repeatArguments returns the arguments of this server for any working directory, with the settings from the
 // environment and the file. A Place adds the flags of the root key.
 func repeatArguments(cmd *cobra.Command, folders []string) []string {
-	words := []string{cmd.Name()}
-	for _, folder := range folders {
-		words = append(words, absolute(folder))
-	}
-	return append(words, repeatFlags(cmd, cmd.LocalFlags())...)
+	return slices.Concat([]string{cmd.Name()}, monitor.MakeAbsolute(folders), repeatFlags(cmd, cmd.LocalFlags()))
 }
 
 func repeatFlags(cmd *cobra.Command, flags *pflag.FlagSet) (words []string) {
@@ -66,13 +63,10 @@ func repeatFlags(cmd *cobra.Command, flags *pflag.FlagSet) (words []string) {
 		}
 		values := []string{f.Value.String()}
 		if list, isList := f.Value.(pflag.SliceValue); isList {
-			values = slices.Clone(list.GetSlice())
+			values = list.GetSlice()
 		}
-		kind, _ := pflag.UnquoteUsage(f)
-		for i, value := range values {
-			if (kind == "file" || kind == "folder") && !slices.Contains([]string{"", "-", "none"}, value) {
-				values[i] = absolute(value)
-			}
+		if kind, _ := pflag.UnquoteUsage(f); kind == "file" || kind == "folder" {
+			values = makePathsAbsolute(values)
 		}
 		switch {
 		case f.Value.Type() == "stringArray":

@@ -138,7 +138,7 @@ func addServiceFlag(l *service.Line, f *pflag.Flag, value string, isInherited bo
 	return nil
 }
 
-// makePathsAbsolute is needed because a service has another working directory.
+// makePathsAbsolute is needed because a service, or a repeated command, may have another working directory.
 func makePathsAbsolute(names []string) (paths []string) {
 	for _, name := range names {
 		if !slices.Contains([]string{"", "-", "none"}, name) {

@@ -55,6 +55,8 @@ type Start struct {
 	PresetFiles []string
 	// HasOrigins means that a variable names the origins for CORS.
 	HasOrigins bool
+	// MayHaveOtherFolders is set by the caller if the store may have other machines, or folders for metadata.
+	MayHaveOtherFolders bool
 
 	move    movein.Config
 	root    rootUser

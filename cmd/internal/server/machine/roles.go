@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -428,14 +429,7 @@ func (m *Machine) startMetaserver(ctx context.Context, d *disks.Disk, adjust fun
 	}
 	cfg.IsStopping = m.cfg.IsStopping
 	cfg.SharedDisk = func() *pb.SharedDisk { return m.describeSharedDisk(d) }
-	cfg.Beside = func(ctx context.Context, s *metaserver.Server) {
-		var beside sync.WaitGroup
-		defer beside.Wait()
-		if m.cfg.BackupEvery > 0 {
-			beside.Go(func() { backup.Run(ctx, s, m.cfg.BackupEvery, log) })
-		}
-		adoption.Run(ctx, s, log)
-	}
+	cfg.Beside = func(ctx context.Context, s *metaserver.Server) { RunBeside(ctx, s, m.cfg.BackupEvery, log) }
 	cfg.Replica.ReadOnly = m.runsReadOnly(d, roleMeta)
 	cfg.Replica.LendsReserve = m.cfg.LendsReserve
 	record := m.disks.Record()
@@ -458,4 +452,15 @@ func (m *Machine) startMetaserver(ctx context.Context, d *disks.Disk, adjust fun
 		return nil, err
 	}
 	return s, nil
+}
+
+// RunBeside runs what every metaserver needs beside it, until ctx is done: the adoption of old buckets, and the backups
+// unless backupEvery is 0.
+func RunBeside(ctx context.Context, s *metaserver.Server, backupEvery time.Duration, log *slog.Logger) {
+	var beside sync.WaitGroup
+	defer beside.Wait()
+	if backupEvery > 0 {
+		beside.Go(func() { backup.Run(ctx, s, backupEvery, log) })
+	}
+	adoption.Run(ctx, s, log)
 }

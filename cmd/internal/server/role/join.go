@@ -30,6 +30,11 @@ func (p *Process) CheckJoin(ctx context.Context, cluster protocol.ID, folders []
 	return j.Check(ctx, p.cfg.Logger)
 }
 
+// CheckJoinOfFolders is CheckJoin for the cluster that the server's folders belong to.
+func (p *Process) CheckJoinOfFolders(ctx context.Context, token string) error {
+	return p.CheckJoin(ctx, p.cfg.ReadCluster(), p.cfg.Folders, token)
+}
+
 // FormerCluster returns the cluster that this server has last served. It is zero if no record says that.
 func (p *Process) FormerCluster() protocol.ID { return p.snapshot().Cluster }
 

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"io"
+	"io/fs"
 	"log/slog"
 	"os"
+	"os/user"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 
@@ -19,6 +22,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/server/notify"
 	"github.com/ashlar/ashlar/internal/disk/durablefile"
 	"github.com/ashlar/ashlar/internal/disk/hung"
+	"github.com/ashlar/ashlar/internal/health/advice"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -194,4 +199,29 @@ func (p *Process) release(removesRecord bool) {
 		_ = os.Remove(file) // `ashlar doctor` says how to delete it
 	}
 	_ = lock.Close()
+}
+
+// RefuseRoot refuses a start by root on a folder of the shipped unit's user, who could not read the new files.
+func RefuseRoot(r monitor.Start) error {
+	if os.Geteuid() != 0 || r.Place.Unit != nil {
+		return nil
+	}
+	unit, _ := advice.ReadRoleUnit(os.DirFS("/"), string(r.Role))
+	account, err := user.Lookup(unit.User)
+	if err != nil || account.Uid == "0" {
+		return nil
+	}
+	for _, dir := range r.Folders {
+		info, err := hung.Call(new(hung.Guard), disks.Timeout, func() (fs.FileInfo, error) {
+			if info, err := os.Stat(dir); err == nil {
+				return info, nil
+			}
+			return os.Stat(filepath.Dir(dir))
+		})
+		if err == nil && strconv.Itoa(disks.OwnerOf(info).UID) == account.Uid {
+			return protocol.Errorf(protocol.InvalidArgument,
+				"%s belongs to the user %s, who could not read what root writes there; give the same flags to `ashlar service %s`", dir, unit.User, r.Role)
+		}
+	}
+	return nil
 }

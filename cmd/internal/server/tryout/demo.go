@@ -1,4 +1,6 @@
-package serve
+// Package tryout runs the two clusters for trying Ashlar. [Dev] keeps six servers, a gateway and the console in one
+// process. [Demo] copies a folder into a temporary store and back, and prints each step.
+package tryout
 
 import (
 	"context"
@@ -9,7 +11,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/blockserver/store"
@@ -34,33 +35,8 @@ const (
 	demoDisks = protocol.DefaultRedundancy
 )
 
-// DemoCommand shows the main use of Ashlar: it copies a folder into a cluster twice,
-// copies it back and compares the result.
-func DemoCommand(a *app.App) *cobra.Command {
-	return &cobra.Command{
-		Use:   "demo [DIR]",
-		Short: "Copy a folder into a temporary cluster and back, and compare",
-		Long: "demo starts a store as `ashlar server` does, with 3 temporary folders as its disks. It copies DIR\n" +
-			"(default: this folder) into it twice, copies it back, and compares every file. Then it removes the store.",
-		Example: "  ashlar demo\n  ashlar demo \"$(go env GOROOT)/src\"",
-		Args:    cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			from, err := filepath.Abs(append(args, ".")[0])
-			if err != nil {
-				return err
-			}
-			// Check the folder now, so that the user does not wait for a cluster to start only to get this error.
-			if info, err := os.Stat(from); err != nil {
-				return err
-			} else if !info.IsDir() {
-				return protocol.Errorf(protocol.InvalidArgument, "%s is not a folder; name a folder for the demo to copy", protocol.Quote(from))
-			}
-			return runDemo(cmd.Context(), a, from)
-		},
-	}
-}
-
-func runDemo(ctx context.Context, a *app.App, from string) error {
+// Demo copies the folder from into a temporary store twice, copies it back and compares the result.
+func Demo(ctx context.Context, a *app.App, from string) error {
 	logger, err := a.NewLogger(slog.LevelError)
 	if err != nil {
 		return err
