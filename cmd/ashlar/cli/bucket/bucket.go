@@ -83,12 +83,10 @@ func bucketRemoveCommand(a *app.App) *cobra.Command {
 			if errors.Is(err, client.ErrBucketNotEmpty) {
 				past, _ := c.Past(ctx, bucket) // The key may not be allowed to list snapshots.
 				noteExportSnapshots(a, bucket, past.Snapshots)
-			}
-			switch {
-			case errors.Is(err, client.ErrBucketNotEmpty):
 				return app.WithHint(err,
 					"`ashlar rm -r "+bucket+"/` deletes all its objects, and with --all-versions their versions too")
-			case err != nil:
+			}
+			if err != nil {
 				return err
 			}
 			// An error is harmless: the metaservers abort the uploads too, even if the key lacks that permission.

@@ -25,12 +25,8 @@ func parsePolicyFlag(value string, change *client.BucketChange) error {
 
 // warnOfBucketPolicy prints the warnings of the policy that a change stores.
 func warnOfBucketPolicy(a *app.App, bucket string, change client.BucketChange) {
-	if change.Settings != nil {
-		for _, s := range *change.Settings {
-			if s.Kind == pb.SettingKind_SETTING_KIND_POLICY {
-				a.Screen.Warn(apply.WarnOfBucketPolicy(string(s.Value), bucket)...)
-			}
-		}
+	if s, found := (client.Bucket{Settings: change.Settings}).Setting(pb.SettingKind_SETTING_KIND_POLICY); found {
+		a.Screen.Warn(apply.WarnOfBucketPolicy(string(s.Value), bucket)...)
 	}
 }
 

@@ -27,13 +27,9 @@ func bucketRenewCommand(a *app.App) *cobra.Command {
 			"You can stop renew at any time and run it again: it continues with the objects that are left.",
 		Example: "  ashlar bucket set ledger --copies 5\n  ashlar bucket renew ledger/",
 		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := location.ParsePrefix(args[0])
-			if err != nil {
-				return err
-			}
-			return cmdutil.WithClient(cmd, a, func(c *client.Client) error { return renewObjects(cmd.Context(), a, c, o) })
-		},
+		RunE: cmdutil.On(a, location.ParsePrefix, func(ctx context.Context, c *client.Client, o location.Object) error {
+			return renewObjects(ctx, a, c, o)
+		}),
 	}
 }
 

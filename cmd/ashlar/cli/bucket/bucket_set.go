@@ -10,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/config"
 	"github.com/ashlar/ashlar/cmd/internal/report"
+	"github.com/ashlar/ashlar/cmd/internal/setup/apply"
 	"github.com/ashlar/ashlar/cmd/internal/setup/bucketsetting"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -109,12 +110,14 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 			}
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 				wasAbsent, question := report.CheckAbsent(cmd.Context(), c, cmdutil.BucketArgument(args))
-				noteDropped := readReplaced(cmd.Context(), a, c, cmdutil.BucketArgument(args), change)
+				replaced := apply.ReadReplaced(cmd.Context(), c, cmdutil.BucketArgument(args), change)
 				b, err := c.SetBucket(cmd.Context(), cmdutil.BucketArgument(args), change, conditions...)
 				if err != nil {
 					return err
 				}
-				noteDropped()
+				for _, list := range replaced {
+					cmdutil.NoteDropped(a, list.Noun, list.Before, list.After)
+				}
 				if wasAbsent {
 					defer a.Screen.Notef("ashlar: warning: there was no bucket %s, so these settings are for a new bucket%s", b.Name, question)
 				}

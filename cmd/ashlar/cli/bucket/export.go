@@ -202,9 +202,7 @@ func printExportNotice(a *app.App, n export.Notice) {
 func printExportedBucket(a *app.App, p export.Progress) {
 	line := fmt.Sprintf("%s: %s (%s), sent %s (%s)",
 		p.Bucket, text.Count(p.Versions, "version"), text.Size(uint64(p.Bytes)), text.Count(p.Sent, "file"), text.Size(uint64(p.SentBytes)))
-	if p.Mapped > 0 {
-		line += fmt.Sprintf(", %d under a mapped name", p.Mapped)
-	}
+	line += countIfAny(p.Mapped, "under a mapped name")
 	if p.Reused > 0 {
 		line += fmt.Sprintf(", copied %d within the target", p.Reused)
 	}

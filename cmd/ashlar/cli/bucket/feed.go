@@ -34,9 +34,7 @@ func feedShowCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "show BUCKET", Short: "Print the cursors of a feed, and how far its registered readers are behind",
 		Example: "  ashlar feed show docs", Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return cmdutil.WithClient(cmd, a, func(c *client.Client) error { return showFeed(cmd.Context(), a, c, cmdutil.BucketArgument(args)) })
-		},
+		RunE: cmdutil.OnBucket(a, func(ctx context.Context, c *client.Client, bucket string) error { return showFeed(ctx, a, c, bucket) }),
 	}
 }
 

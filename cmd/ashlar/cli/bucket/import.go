@@ -224,11 +224,7 @@ func neverImported() string {
 }
 
 func printImported(a *app.App, m s3.Import, p s3.ImportProgress) {
-	if a.Screen.JSON {
-		// The error can be ignored here: Screen.WriteError reports failed output later.
-		_ = a.Screen.PrintJSONLine(report.Imported{ImportProgress: p, DryRun: m.DryRun, Verify: m.Verify})
-		return
-	}
+	out := report.Imported{ImportProgress: p, DryRun: m.DryRun, Verify: m.Verify}
 	copied := fmt.Sprintf("%s (%s)", text.Count(uint64(p.Copied), "version"), text.Size(uint64(p.Bytes)))
 	line, will := "copied "+copied, ""
 	switch {
@@ -237,19 +233,20 @@ func printImported(a *app.App, m s3.Import, p s3.ImportProgress) {
 	case m.DryRun:
 		line, will = "would copy "+copied, "to be "
 	}
-	add := func(n int64, what string) {
-		if n > 0 {
-			line += fmt.Sprintf(", %d %s", n, what)
-		}
-	}
-	add(p.Unchecked, "without an ETag or checksum that proves the content")
-	add(p.Present, "here already")
-	add(p.Updated, will+"updated")
-	add(p.Deleted, will+"deleted")
+	line += countIfAny(p.Unchecked, "without an ETag or checksum that proves the content")
+	line += countIfAny(p.Present, "here already") + countIfAny(p.Updated, will+"updated") + countIfAny(p.Deleted, will+"deleted")
 	if p.Problems > 0 {
 		line += "; " + text.Count(uint64(p.Problems), "problem")
 	}
-	a.Screen.Printf("%s: %s\n", text.SafeName(p.Bucket), line)
+	_ = a.Screen.PrintLine(out, "%s: %s", text.SafeName(p.Bucket), line)
+}
+
+// countIfAny returns one more item of a summary, or "" for 0.
+func countIfAny[N int | int64](n N, what string) string {
+	if n <= 0 {
+		return ""
+	}
+	return fmt.Sprintf(", %d %s", n, what)
 }
 
 func printImportProblem(a *app.App, p s3.ImportProblem) {

@@ -158,10 +158,6 @@ func (v *restoreView) showKeys(keys []replicate.KeyPromotion) {
 		if v.outcome.All++; k.Outcome == replicate.KeyFailed || k.Outcome == protocol.KeyKept {
 			v.outcome.Failed++
 		}
-		if v.app.Screen.JSON {
-			_ = v.app.Screen.PrintJSONLine(k) // Screen.WriteError reports a failed write.
-		} else {
-			printKeyPromotion(v.app, k)
-		}
+		printKeyPromotion(v.app, k)
 	}
 }

@@ -2,7 +2,6 @@ package bucket
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -124,16 +123,8 @@ func printImportedIdentities(a *app.App, r minioimport.Result, dryRun bool) {
 		will = "to be "
 	}
 	show := func(kind string, c minioimport.Counts) {
-		line := fmt.Sprintf("%s: %d %screated", kind, c.Created, will)
-		add := func(n int, what string) {
-			if n > 0 {
-				line += fmt.Sprintf(", %d %s", n, what)
-			}
-		}
-		add(c.Replaced, will+"replaced")
-		add(c.Present, "here already")
-		add(c.LeftOut, "left out")
-		a.Screen.Printf("%s\n", line)
+		others := countIfAny(c.Replaced, will+"replaced") + countIfAny(c.Present, "here already") + countIfAny(c.LeftOut, "left out")
+		a.Screen.Printf("%s: %d %screated%s\n", kind, c.Created, will, others)
 	}
 	show("policies", r.Policies)
 	show("groups", r.Groups)

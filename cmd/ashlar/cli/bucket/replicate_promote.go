@@ -132,7 +132,7 @@ func printKeyPromotion(a *app.App, k replicate.KeyPromotion) {
 	if k.Kind != "" {
 		subject = k.Kind + " " + k.Name + report.OfOwner(k.Owner)
 	}
-	a.Screen.Printf("%s: %s\n", text.SafeName(subject), text.SafeName(line))
+	_ = a.Screen.PrintLine(k, "%s: %s", text.SafeName(subject), text.SafeName(line))
 }
 
 func countFailedPromotions(done []replicate.Promotion, keys []replicate.KeyPromotion) error {

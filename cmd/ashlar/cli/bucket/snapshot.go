@@ -78,9 +78,9 @@ func snapshotListCommand(a *app.App) *cobra.Command {
 			"use, and `ashlar du --unique BUCKET --snapshot NAME` what deleting one would free.",
 		Example: "  ashlar snapshot list docs",
 		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return cmdutil.WithClient(cmd, a, func(c *client.Client) error { return listSnapshots(cmd.Context(), a, c, cmdutil.BucketArgument(args)) })
-		},
+		RunE: cmdutil.OnBucket(a, func(ctx context.Context, c *client.Client, bucket string) error {
+			return listSnapshots(ctx, a, c, bucket)
+		}),
 	}
 }
 

@@ -94,16 +94,11 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 
 func printRestored(a *app.App, r report.Restored, goal string) error {
 	name := text.SafeName(r.Bucket + "/" + r.Prefix)
-	switch {
-	case a.Screen.JSON:
-		return a.Screen.PrintJSONLine(r)
-	case r.Restored+r.Deleted+r.Kept+r.Failed == 0 && r.BucketReturn == nil:
-		a.Screen.Printf("nothing was changed: %s needs no restore to %s, with %s unchanged; if you expected changes, choose an earlier moment\n",
+	if r.Restored+r.Deleted+r.Kept+r.Failed == 0 && r.BucketReturn == nil {
+		return a.Screen.PrintLine(r, "nothing was changed: %s needs no restore to %s, with %s unchanged; if you expected changes, choose an earlier moment",
 			name, goal, text.Count(r.Unchanged, "object"))
-	default:
-		a.Screen.Printf("restored %s to %s: %s\n", name, goal, r.Summary())
 	}
-	return nil
+	return a.Screen.PrintLine(r, "restored %s to %s: %s", name, goal, r.Summary())
 }
 
 // noteBucketReturn prints the result of restoring a deleted bucket, and returns how many things are missing.

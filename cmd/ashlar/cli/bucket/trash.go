@@ -30,13 +30,9 @@ func TrashCommand(a *app.App) *cobra.Command {
 			"PREFIX. You cannot undo this. The disk space is freed in the background.",
 		Example: "  ashlar trash empty docs\n  ashlar trash empty docs/2024/",
 		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := location.ParsePrefix(args[0])
-			if err != nil {
-				return err
-			}
-			return cmdutil.WithClient(cmd, a, func(c *client.Client) error { return emptyTrash(cmd.Context(), a, c, o, former) })
-		},
+		RunE: cmdutil.On(a, location.ParsePrefix, func(ctx context.Context, c *client.Client, o location.Object) error {
+			return emptyTrash(ctx, a, c, o, former)
+		}),
 	}
 	empty.Flags().BoolVar(&former, "former", false, "delete what deleted buckets of this name have left, instead of the bucket's own trash")
 	cmd.AddCommand(empty)

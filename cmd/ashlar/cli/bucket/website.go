@@ -1,7 +1,6 @@
 package bucket
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -109,17 +108,12 @@ type switchedWebsite struct {
 func printSwitch(ctx context.Context, a *app.App, c *client.Client, b client.Bucket) error {
 	address, warning := report.LocateWebsite(ctx, c, b.Name)
 	a.Screen.Warn(warning)
-	if a.Screen.JSON {
-		return a.Screen.PrintJSONLine(switchedWebsite{b.Name, b.WebsiteSnapshot, address})
-	}
-	var source string
+	out, source := switchedWebsite{b.Name, b.WebsiteSnapshot, address}, "its current objects"
 	if b.WebsiteSnapshot != "" {
 		source = "snapshot " + b.WebsiteSnapshot
 	}
-	if source = cmp.Or(source, "its current objects"); address == "" {
-		a.Screen.Printf("the website of %s is set to %s\n", b.Name, source)
-	} else {
-		a.Screen.Printf("the website of %s is served from %s at %s\n", b.Name, source, address)
+	if address == "" {
+		return a.Screen.PrintLine(out, "the website of %s is set to %s", b.Name, source)
 	}
-	return nil
+	return a.Screen.PrintLine(out, "the website of %s is served from %s at %s", b.Name, source, address)
 }

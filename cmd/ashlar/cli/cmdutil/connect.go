@@ -31,11 +31,20 @@ func WithClient(cmd *cobra.Command, a *app.App, fn func(*client.Client) error) e
 	return fn(c)
 }
 
-// OnBucket returns the RunE of a command that needs a client, and only a bucket as its argument.
-func OnBucket(a *app.App, run func(ctx context.Context, c *client.Client, bucket string) error) func(*cobra.Command, []string) error {
+// On returns the RunE of a command that only parses its one argument, and then calls run with a client.
+func On[T any](a *app.App, parse func(string) (T, error), run func(context.Context, *client.Client, T) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		return WithClient(cmd, a, func(c *client.Client) error { return run(cmd.Context(), c, BucketArgument(args)) })
+		parsed, err := parse(args[0])
+		if err != nil {
+			return err
+		}
+		return WithClient(cmd, a, func(c *client.Client) error { return run(cmd.Context(), c, parsed) })
 	}
+}
+
+// OnBucket is On for the name of a bucket.
+func OnBucket(a *app.App, run func(context.Context, *client.Client, string) error) func(*cobra.Command, []string) error {
+	return On(a, func(arg string) (string, error) { return BucketArgument([]string{arg}), nil }, run)
 }
 
 // CallAdmin is WithAdmin for one request with a result.

@@ -236,9 +236,6 @@ func (f *treeFlags) copyTree(
 }
 
 func printSummary(a *app.App, s transfer.Summary, where string) error {
-	if a.Screen.JSON {
-		return a.Screen.PrintJSONLine(s)
-	}
 	line := text.Count(uint64(s.Files), "file") + ", " + text.Count(uint64(s.Links), "link") +
 		", " + text.Count(uint64(s.Folders), "folder mark") + ", " + text.Size(uint64(s.Bytes))
 	if s.Direction == protocol.CopyJobKind(false) {
@@ -249,9 +246,7 @@ func printSummary(a *app.App, s transfer.Summary, where string) error {
 		end += fmt.Sprintf("; %d deleted", s.Deleted)
 	}
 	if s.DryRun {
-		a.Screen.Printf("dry run: %s %s%s\n", line, text.SafeName(where), end)
-		return nil
+		return a.Screen.PrintLine(s, "dry run: %s %s%s", line, text.SafeName(where), end)
 	}
-	a.Screen.Printf("%s in %.1f s %s%s\n", line, s.Seconds, text.SafeName(where), end)
-	return nil
+	return a.Screen.PrintLine(s, "%s in %.1f s %s%s", line, s.Seconds, text.SafeName(where), end)
 }

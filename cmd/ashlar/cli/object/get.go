@@ -28,9 +28,8 @@ type getFlags struct {
 	ifVersion      string
 	versionID      string
 	at             cmdutil.Moment
-	// nothing means that no bytes are to be read, because --length is 0. The SDK would interpret a length of 0 as "to
-	// the end".
-	nothing bool
+	// options sets these from offset and length.
+	offsetBytes, lengthBytes int64
 	// keep prevents overwriting an existing file.
 	keep bool
 	// isCopy is set for cp, which reports the object properties that a file cannot preserve.
@@ -109,7 +108,7 @@ func (f *getFlags) get(ctx context.Context, a *app.App, o location.Object, to st
 	result.Object, result.Path = r.Object(), to
 	result.Bytes, err = f.save(a, r, to, func(w io.Writer) (int64, error) {
 		switch {
-		case f.nothing:
+		case f.wantsNothing():
 			return 0, nil
 		case f.isCopy:
 			return transfer.CopyContent(ctx, c, bwlimit.New(f.bytesPerSecond).Writer(ctx, w), r, client.WithVersionID(f.versionID), client.At(at))
@@ -189,29 +188,25 @@ func (f *getFlags) item(o client.Object, base string) localfs.Item {
 }
 
 func (f *getFlags) expectedBytes(size int64) int64 {
-	offset, _ := cmdutil.ParseSize(f.offset)
-	length, _ := cmdutil.ParseSize(f.length)
 	if f.length != "" {
-		return min(length, size-offset)
+		return min(f.lengthBytes, size-f.offsetBytes)
 	}
-	return size - offset
+	return size - f.offsetBytes
 }
 
-func (f *getFlags) options() ([]client.Option, error) {
-	var opts []client.Option
-	offset, err := cmdutil.ParseSize(f.offset)
-	if err != nil {
+func (f *getFlags) wantsNothing() bool { return f.length != "" && f.lengthBytes == 0 }
+
+func (f *getFlags) options() (opts []client.Option, err error) {
+	if f.offsetBytes, err = cmdutil.ParseSize(f.offset); err != nil {
 		return nil, err
 	}
-	length, err := cmdutil.ParseSize(f.length)
-	if err != nil {
+	if f.lengthBytes, err = cmdutil.ParseSize(f.length); err != nil {
 		return nil, err
 	}
-	if f.nothing = f.length != "" && length == 0; f.nothing {
-		length = 1
-	}
-	if f.offset != "" || f.length != "" {
-		opts = append(opts, client.WithRange(offset, length))
+	if f.wantsNothing() {
+		opts = append(opts, client.WithRange(f.offsetBytes, 1)) // The SDK would take a length of 0 for "to the end".
+	} else if f.offset != "" || f.length != "" {
+		opts = append(opts, client.WithRange(f.offsetBytes, f.lengthBytes))
 	}
 	return cmdutil.AddVersion(opts, f.ifVersion, client.IfVersion)
 }

@@ -1,6 +1,7 @@
 package object
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"strconv"
@@ -26,25 +27,16 @@ func StatCommand(a *app.App) *cobra.Command {
 		Short:   "Show the size, version and metadata of an object",
 		Example: "  ashlar stat docs/notes.txt",
 		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := location.ParseObject(args[0])
+		RunE: cmdutil.On(a, location.ParseObject, func(ctx context.Context, c *client.Client, o location.Object) error {
+			v, err := at.ResolveVersion(ctx, a, c, o.Bucket)
 			if err != nil {
 				return err
 			}
-			c, err := a.OpenClient(cmd.Context())
+			object, err := c.Stat(ctx, o.Bucket, o.Key, client.WithVersionID(versionID), client.At(v), client.WithSenders())
 			if err != nil {
-				return err
+				return at.ExplainMissing(ctx, c, o, err)
 			}
-			defer c.Close()
-			v, err := at.ResolveVersion(cmd.Context(), a, c, o.Bucket)
-			if err != nil {
-				return err
-			}
-			object, err := c.Stat(cmd.Context(), o.Bucket, o.Key, client.WithVersionID(versionID), client.At(v), client.WithSenders())
-			if err != nil {
-				return at.ExplainMissing(cmd.Context(), c, o, err)
-			}
-			b, _ := c.Bucket(cmd.Context(), o.Bucket) // A key need not be allowed to read the bucket.
+			b, _ := c.Bucket(ctx, o.Bucket) // A key need not be allowed to read the bucket.
 			if err := report.CheckAttributesMigrated(b, object); err != nil {
 				a.Screen.Notef("ashlar: warning: tags and the ACL may be missing: %s", protocol.AsError(err).Detail)
 			}
@@ -52,7 +44,7 @@ func StatCommand(a *app.App) *cobra.Command {
 				return a.Screen.PrintJSON(object)
 			}
 			return a.Screen.PrintTable(statRows(object))
-		},
+		}),
 	}
 	cmdutil.BindVersionID(cmd, &versionID, "describe")
 	at.Bind(cmd, "describe the object", "version-id")

@@ -8,9 +8,6 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// minMetadataCache is the least value of --metadata-cache, in bytes.
-const minMetadataCache = server.MinMetadataCache
-
 func bindMetadataCache(flags *pflag.FlagSet, text *string) {
 	flags.StringVar(text, "metadata-cache", "", "`size` of each metaserver's database cache (default: up to 64MiB)")
 }
@@ -21,8 +18,8 @@ func parseMetadataCache(input string) (int64, error) {
 		return 0, nil
 	}
 	size, err := parseMemory("metadata-cache", input)
-	if err == nil && size < minMetadataCache {
-		return 0, protocol.Errorf(protocol.InvalidArgument, "--metadata-cache must be at least %s, not %s", text.Size(minMetadataCache), protocol.Quote(input))
+	if err == nil && size < server.MinMetadataCache {
+		return 0, protocol.Errorf(protocol.InvalidArgument, "--metadata-cache must be at least %s, not %s", text.Size(server.MinMetadataCache), protocol.Quote(input))
 	}
 	return size, err
 }

@@ -2,7 +2,6 @@ package serve
 
 import (
 	"errors"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -38,7 +37,7 @@ func findPlace(cmd *cobra.Command, a *app.App, rootKey atrest.Settings, args []s
 	p := advice.OfServer(a.Env)
 	switch key := rootKey.WithCredential(a.Env); {
 	case key.File != "":
-		p.KeyFlags = []string{"--root-key-file", absolute(key.File)}
+		p.KeyFlags = append([]string{"--root-key-file"}, monitor.MakeAbsolute([]string{key.File})...)
 	case len(strings.Fields(key.Command)) == 1: // arguments may be secret
 		p.KeyFlags = []string{"--root-key-command", key.Command}
 	}
@@ -82,13 +81,6 @@ func repeatFlags(cmd *cobra.Command, flags *pflag.FlagSet) (words []string) {
 		}
 	})
 	return words
-}
-
-func absolute(name string) string {
-	if path, err := filepath.Abs(name); err == nil {
-		return path
-	}
-	return name
 }
 
 // addSteps gives the error of a server its choices or its diagnosis as the hint.

@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/config"
+	"github.com/ashlar/ashlar/cmd/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/internal/server/service"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -139,12 +140,12 @@ func addServiceFlag(l *service.Line, f *pflag.Flag, value string, isInherited bo
 }
 
 // makePathsAbsolute is needed because a service, or a repeated command, may have another working directory.
-func makePathsAbsolute(names []string) (paths []string) {
-	for _, name := range names {
-		if !slices.Contains([]string{"", "-", "none"}, name) {
-			name = absolute(name)
+func makePathsAbsolute(names []string) []string {
+	paths := monitor.MakeAbsolute(names)
+	for i, name := range names {
+		if slices.Contains([]string{"", "-", "none"}, name) {
+			paths[i] = name
 		}
-		paths = append(paths, name)
 	}
 	return paths
 }

@@ -1,4 +1,4 @@
-package bucket
+package apply
 
 import (
 	"context"
@@ -6,8 +6,6 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
-	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -20,21 +18,22 @@ var ruleLists = []struct {
 	{pb.SettingKind_SETTING_KIND_WEBSITE, "RoutingRules", "routing rule"},
 }
 
-// readReplaced reads the rules that a change replaces. The function that it returns names those that the change lacks.
-func readReplaced(ctx context.Context, a *app.App, c *client.Client, bucket string, change client.BucketChange) (noteDropped func()) {
-	before := make([][]string, len(ruleLists))
+// ReplacedRules is a list of rules before and after a change, each in one line.
+type ReplacedRules struct {
+	Noun          string
+	Before, After []string
+}
+
+// ReadReplaced reads the lists of rules that a change is about to replace.
+func ReadReplaced(ctx context.Context, c *client.Client, bucket string, change client.BucketChange) (lists []ReplacedRules) {
 	changed := client.Bucket{Settings: change.Settings}
-	for i, l := range ruleLists {
+	for _, l := range ruleLists {
 		if _, isReplaced := changed.Setting(l.kind); isReplaced {
 			b, _ := c.Bucket(ctx, bucket, client.WithSettings(l.kind)) // The change itself reports an error.
-			before[i] = listJSONRules(b, l.kind, l.member)
+			lists = append(lists, ReplacedRules{l.noun, listJSONRules(b, l.kind, l.member), listJSONRules(changed, l.kind, l.member)})
 		}
 	}
-	return func() {
-		for i, l := range ruleLists {
-			cmdutil.NoteDropped(a, l.noun, before[i], listJSONRules(changed, l.kind, l.member))
-		}
-	}
+	return lists
 }
 
 // listJSONRules returns each rule in one line, which does not depend on its formatting.
