@@ -49,7 +49,7 @@ var rooms = []room{
 	)},
 	{"cmd/ashlar/cli", withSDK(program+"app", "cmd/ashlar/cli/...", program+"app/config", program+"app/spell")},
 	{"cmd/ashlar/manual", withSDK(program+"app", "cmd/ashlar/cli")},
-	{program + "app", withSDK(program+"app/config", program+"app/keyfile", program+"app/terminal")},
+	{program + "app", withSDK("metaserver/api/admin", program+"app/config", program+"app/keyfile", program+"app/terminal")},
 	{program + "bench", withSDK("metaserver/authority", program+"bench/...", program+"app/keyfile")},
 	{program + "copy/export/target", []string{"protocol"}},
 	{program + "copy/export/lastrun", withSDK(program + "copy/export/target")},
