@@ -57,6 +57,16 @@ func TestOwnClusterIsNoTarget(t *testing.T) {
 	s.run("ashlar bucket rm backup")
 }
 
+func TestALossFailsUntilItIsAccepted(t *testing.T) {
+	s := newShell(t)
+	s.run("echo first | ashlar put - docs/a; mkdir usb; ashlar export usb; rm usb/docs/a; echo second | ashlar put - docs/a")
+	for range 2 {
+		s.expect(10, "ashlar export usb", "has lost 1 file", "ashlar export forget .*usb.* --warnings")
+	}
+	s.run("ashlar export forget usb --warnings; ashlar export usb")
+	s.expect(1, "{ ashlar doctor || true; } | grep -E 'has failed|damaged'")
+}
+
 func TestFindingsOutlastTheNextRun(t *testing.T) {
 	s := newShell(t)
 	for i := range 12 {

@@ -111,7 +111,7 @@ func (y *year) requireExplained(out outcome) {
 		Text    string
 	}
 	for _, n := range decodeAll[notice](y, out) {
-		isLoss := len(y.damagedVersions) > 0 && strings.Contains(n.Text, "the cluster cannot replace it")
+		isLoss := len(y.damagedVersions) > 0 && strings.Contains(n.Text, "the cluster cannot replace")
 		if n.Problem && !isLoss && !strings.Contains(n.Text, "--keep 1d is shorter") {
 			y.Fatalf("nothing explains the problem: %s", n.Text)
 		}

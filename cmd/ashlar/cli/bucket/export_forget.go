@@ -35,6 +35,6 @@ func exportForgetCommand(a *app.App) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&warnings, "warnings", false, "keep the record; only dismiss its warnings of damaged files and shrunk buckets")
+	cmd.Flags().BoolVar(&warnings, "warnings", false, "keep the record; only dismiss its warnings of damaged files and shrunk buckets, and accept lost files")
 	return cmd
 }

@@ -28,6 +28,8 @@ type catalog struct {
 	Verified string `json:"verified,omitempty"`
 	// Incremental counts the runs since the last full comparison.
 	Incremental int `json:"incremental,omitempty"`
+	// LostIn is the last run that has found a file which it could not replace.
+	LostIn int64 `json:"lost_in,omitempty"`
 }
 
 func (c catalog) isTree() bool { return len(c.Pages) == 1 && c.Pages[0].hasSummary() }

@@ -127,27 +127,30 @@ func (r *Reader) comparePageCopies(ctx context.Context, p page, found func(badCo
 	})
 }
 
-// findBadCopies covers the manifest and the files of runs. It skips those without an intact copy, because reading them fails.
-func (r *Reader) findBadCopies(ctx context.Context, found func(badCopy) error) error {
-	_, err := compareCopies(r.withSuffix(manifestPath), func(file string) ([]byte, error) {
+// findBadCopies covers the manifest and the files of runs. It returns those without an intact copy as lost.
+func (r *Reader) findBadCopies(ctx context.Context, found func(badCopy) error) (lost []Ref, err error) {
+	_, err = compareCopies(r.withSuffix(manifestPath), func(file string) ([]byte, error) {
 		_, data, err := r.readManifest(ctx, file)
 		return data, err
 	}, found)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, ref := range r.manifest.Runs.refs() {
-		if data, err := r.compareRefCopies(ctx, ref, found); err != nil && (data != nil || !isDamage(err)) {
-			return err
+		switch data, err := r.compareRefCopies(ctx, ref, found); {
+		case data == nil && isDamage(err):
+			lost = append(lost, ref)
+		case err != nil:
+			return nil, err
 		}
 	}
-	return nil
+	return lost, nil
 }
 
 // CheckCopies reports each damaged or missing file whose other copy is intact. No other method fails for those. The calls
 // of report do not overlap.
 func (r *Reader) CheckCopies(ctx context.Context, report func(damage error) error) error {
-	err := r.findBadCopies(ctx, func(bad badCopy) error {
+	_, err := r.findBadCopies(ctx, func(bad badCopy) error {
 		if bad.damage == nil || hasHashName(bad.file) && !r.refresh(ctx).manifest.files()[bad.file] { // A concurrent run prunes it.
 			return nil
 		}
@@ -193,8 +196,8 @@ func (w *writer) warnOfRepair(damage error) {
 	w.warnf("", "%v; it is restored from its other copy. Check the target with `ashlar export verify`", damage)
 }
 
-func (w *writer) repairCopies(ctx context.Context) error {
-	return w.findBadCopies(ctx, func(bad badCopy) error {
+func (w *writer) repairCopies(ctx context.Context) (err error) {
+	w.lostRunFiles, err = w.findBadCopies(ctx, func(bad badCopy) error {
 		if bad.damage == nil {
 			if err := w.checkCopyIsNotNewer(ctx, bad.file); err != nil {
 				return err
@@ -204,6 +207,7 @@ func (w *writer) repairCopies(ctx context.Context) error {
 		}
 		return w.putMetadata(ctx, bad.file, bad.intact, true)
 	})
+	return err
 }
 
 // checkCopyIsNotNewer refuses an old manifest that was put back by hand, because pruning would delete the later runs.

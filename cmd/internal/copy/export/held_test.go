@@ -18,8 +18,8 @@ func TestUnavailableFileComesBack(t *testing.T) {
 			w.export()
 			file := w.latestEntry("plain", name).Location()
 			w.put("plain/"+name, name+"2")
-			for _, problems := range []int64{1, 0} {
-				w.states[w.expectProblems(&faulty{rotten: file, hidesRotten: hides}, problems).Run] = w.live()
+			for range 2 {
+				w.states[w.expectProblems(&faulty{rotten: file, hidesRotten: hides}, 1).Run] = w.live()
 				w.checkRuns()
 			}
 			w.export()

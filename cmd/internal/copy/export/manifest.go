@@ -35,6 +35,8 @@ type manifest struct {
 	KeepMs *int64 `json:"keep_ms,omitempty"`
 	// ContinuedAt is the first run since the cluster was last restored. Earlier log versions belong to another history.
 	ContinuedAt int64 `json:"continued_at,omitempty"`
+	// AcceptedRun is the last run whose losses the operator has accepted, with those of all runs before it.
+	AcceptedRun int64 `json:"accepted_run,omitempty"`
 }
 
 // Run is one committed execution of the export.
@@ -59,6 +61,8 @@ type Run struct {
 	// Expired means that the run stays only for its identities and for the buckets in Retains.
 	Expired bool     `json:"expired,omitempty"`
 	Retains []string `json:"retains,omitempty"`
+	// LostIn is the run that has found that the file Buckets has no intact copy, or zero.
+	LostIn int64 `json:"lost_in,omitempty"`
 }
 
 // Ref names an immutable metadata file.

@@ -22,7 +22,7 @@ type pageFile struct {
 // writeCatalog merges the previous catalog with the source's versions and the outcomes of this run.
 func (b *bucketRun) writeCatalog(ctx context.Context) error {
 	out := &catalogWriter{size: cmp.Or(b.tuning.pageSize, treePages), summarize: b.summarize, check: catalogChecker(b.name)}
-	b.catalog = catalog{Run: b.run.Number, Gaps: append(b.runs.gaps(b.previous), b.newGaps...), Verified: b.verified.cursor}
+	b.catalog = catalog{Run: b.run.Number, Gaps: append(b.runs.gaps(b.previous), b.newGaps...), Verified: b.verified.cursor, LostIn: b.previous.LostIn}
 	if !b.full {
 		b.catalog.Incremental = b.previous.Incremental + 1
 	}
@@ -214,6 +214,7 @@ func (b *bucketRun) storedAfter(old Entry, done outcome) Stored {
 	lost := !b.hasVersionFile(old.File, old.Size)
 	if lost && !old.Lost {
 		b.countDamage()
+		b.catalog.LostIn = b.run.Number
 		b.problemf(b.name, "the file %q is %s in the target, and the cluster cannot replace it; %s cannot be restored from earlier runs until it is back",
 			old.Location(), b.describeFault(old), old.describe())
 	}

@@ -36,7 +36,7 @@ func (w *writer) noteShrinkage(before Bucket, objects int64) {
 func (w *writer) recordOutcome(ctx context.Context, failure error) error {
 	r := lastrun.Run{
 		Started: w.run.Time, Chosen: w.Config.Buckets, Encrypted: w.Keys != nil, Every: w.Every, Failure: failure,
-		DamagedFiles: uint64(w.result.DamagedFiles), Shrunk: w.shrunk, Objects: map[string]int64{},
+		DamagedFiles: uint64(w.result.DamagedFiles), LostFiles: uint64(w.lostFiles), Shrunk: w.shrunk, Objects: map[string]int64{},
 	}
 	if failure == nil && w.result.Problems > 0 {
 		r.Failure = fmt.Errorf("run %d has %s: %s", w.run.Number, text.Count(w.result.Problems, "problem"), w.firstProblem)

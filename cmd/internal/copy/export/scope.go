@@ -70,6 +70,9 @@ func (b *bucketRun) findChangedNames(ctx context.Context) error {
 		b.changed.put(name, difference{Name: name})
 		return nil
 	})
+	if err == nil { // A lost file may be back.
+		err = b.findUnacceptedLosses(ctx, b.name, func(e Entry) { b.changed.put(e.Name, difference{Name: e.Name}) })
+	}
 	if err != nil || b.source == nil {
 		return err
 	}

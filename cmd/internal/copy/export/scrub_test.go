@@ -152,7 +152,7 @@ func TestRotInAFileThatOnlyAnOldRunHas(t *testing.T) {
 			w.rot(file)
 			w.states[w.expectProblems(&faulty{}, 1).Run] = w.live()
 			w.expectNotice(`"plain/a" cannot be restored`)
-			w.states[w.expectProblems(&faulty{}, 0).Run] = w.live()
+			w.states[w.expectProblems(&faulty{}, 1).Run] = w.live()
 			w.rot(file) // An intact copy is back.
 			w.export()
 		}
@@ -213,6 +213,6 @@ func TestStoreRefusesARottenFile(t *testing.T) {
 		w.put("plain/a", "2")
 		w.expectProblems(&faulty{rotten: file}, 1)
 		w.equal("the unreadable file stays", true, w.files()[file])
-		w.expectProblems(&faulty{rotten: file}, 0)
+		w.expectProblems(&faulty{rotten: file}, 1)
 	})
 }

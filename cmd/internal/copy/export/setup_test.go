@@ -50,6 +50,8 @@ type faulty struct {
 	refuse            func(name string) error
 	// unlisted is the prefix of the files that listings omit, and rotten a file that fails as in MinIO.
 	unlisted, rotten string
+	// forbidden is a file that the target refuses to read.
+	forbidden string
 	// hidesRotten fails Stat and Put of that file too.
 	hidesRotten   bool
 	afterSnapshot func()
@@ -149,6 +151,9 @@ func (f *faulty) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	}
 	if name == f.rotten {
 		return nil, errRotten
+	}
+	if name == f.forbidden {
+		return nil, protocol.Errorf(protocol.Unauthorized, "access denied")
 	}
 	return f.Target.Open(ctx, name)
 }

@@ -91,6 +91,9 @@ type writer struct {
 	// targetFull is the first error of a bucket that did not fit into the target.
 	targetFull error
 	shrunk     []*pb.ShrunkBucket
+	// lostRunFiles have no intact copy. lostFiles counts all files that reportLosses has reported.
+	lostRunFiles []Ref
+	lostFiles    int64
 
 	// work holds the intermediate results that outlast a bucket.
 	work    *scratch
@@ -139,6 +142,9 @@ func (w *writer) write(ctx context.Context, status *pb.ClusterStatus) error {
 	if err := lastrun.Begin(ctx, w.Client, w.Target, w.Config.Buckets, w.run.Time); err != nil && !refusesRecord(err) {
 		return err
 	}
+	if err := w.updateLosses(ctx); err != nil {
+		return err
+	}
 	if err := w.exportBuckets(w.exemptFromPolicies(ctx), status, live); err != nil {
 		return err
 	}
@@ -150,6 +156,9 @@ func (w *writer) write(ctx context.Context, status *pb.ClusterStatus) error {
 	}
 	if err := w.prune(ctx); err != nil {
 		return fmt.Errorf("run %d is stored, but expired files could not be deleted: %w", w.run.Number, err)
+	}
+	if err := w.reportLosses(ctx); err != nil {
+		return err
 	}
 	return cmp.Or(ignoreFull(w.fillReserve(ctx)), w.targetFull)
 }

@@ -180,6 +180,7 @@ func TestChangesInTheTarget(t *testing.T) {
 	w.put("plain/lost", "next")
 	w.expectProblems(&faulty{}, 1)
 	w.expectNotice(`"plain/lost" cannot be restored`)
+	w.acceptLosses()
 	w.expectProblems(&faulty{}, 0)
 
 	page := w.open().manifest.Catalogs["plain"].Pages[0]

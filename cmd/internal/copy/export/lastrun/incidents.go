@@ -50,12 +50,12 @@ func saveFailure(ctx context.Context, c *client.Client, name string, r Run) erro
 // updateIncidents adds the damage and the shrunk buckets that a run has found. They outlast the next complete run,
 // because nobody may have looked in between.
 func updateIncidents(e *pb.LastExport, r Run, now time.Time) {
-	if !exportrecord.IsRecent(e.DamagedUnixMs, now) {
+	if e.DamagedFiles > 0 && !exportrecord.IsRecent(e.DamagedUnixMs, now) {
 		e.DamagedFiles, e.DamagedUnixMs = 0, 0
 	}
-	if r.DamagedFiles > 0 {
-		e.DamagedFiles += r.DamagedFiles
-		e.DamagedUnixMs = now.UnixMilli()
+	if r.DamagedFiles+r.LostFiles > 0 {
+		e.DamagedFiles = max(e.DamagedFiles+r.DamagedFiles, r.LostFiles)
+		e.DamagedUnixMs = cmp.Or(r.Started, now).UnixMilli()
 	}
 	e.Shrunk = slices.DeleteFunc(e.Shrunk, func(s *pb.ShrunkBucket) bool {
 		return !exportrecord.IsRecent(s.NoticedUnixMs, now) || 2*r.Objects[s.Bucket] >= s.ObjectsBefore
@@ -73,13 +73,26 @@ func updateIncidents(e *pb.LastExport, r Run, now time.Time) {
 	e.Shrunk = e.Shrunk[:min(len(e.Shrunk), maxShrunk)]
 }
 
-// Dismiss removes the damage and the shrunk buckets from the records of a target, which is named as for Forget.
+// Dismiss removes the damage and the shrunk buckets from the records of a target, which is named as for Forget. The date
+// of the damage stays, for FindDismissed.
 func Dismiss(ctx context.Context, c *client.Client, name string) (label string, err error) {
 	label, records, err := find(ctx, c, name)
 	for _, e := range records {
-		e.DamagedFiles, e.DamagedUnixMs, e.Shrunk = 0, 0, nil
+		e.DamagedFiles, e.Shrunk = 0, nil
 		e.CompletedUnixMs = cmp.Or(e.CompletedUnixMs, e.RecordedUnixMs)
 		err = cmp.Or(err, store(ctx, c, e))
 	}
 	return label, err
+}
+
+// FindDismissed returns the starts, in Unix milliseconds, of the runs to a target whose damage the operator has dismissed.
+// They identify those runs, and must only be compared for equality.
+func FindDismissed(ctx context.Context, c *client.Client, name string) (starts []int64, err error) {
+	records, _, err := list(ctx, c, Label(name))
+	for _, e := range records {
+		if e.DamagedFiles == 0 && e.DamagedUnixMs != 0 {
+			starts = append(starts, e.DamagedUnixMs)
+		}
+	}
+	return starts, err
 }

@@ -41,9 +41,10 @@ type Run struct {
 	// Every is the expected time between two runs. With 0, an earlier value stays, or it is derived from the last runs.
 	Every time.Duration
 	// Failure is nil for a complete run.
-	Failure      error
-	DamagedFiles uint64
-	Shrunk       []*pb.ShrunkBucket
+	Failure error
+	// DamagedFiles were found by this run. LostFiles may have been found earlier, and are neither repaired nor accepted.
+	DamagedFiles, LostFiles uint64
+	Shrunk                  []*pb.ShrunkBucket
 	// Objects counts the current objects of each bucket that the run has copied.
 	Objects map[string]int64
 }
