@@ -191,7 +191,7 @@ func (b *bucket) compareName(name string, theirs, ours []version) (steps []step)
 	}
 	fed := b.fedUpTo(&b.lanes[laneOf(name)])
 	var missing []version
-	common := false
+	common, awaitsImport := false, false
 	for _, v := range theirs {
 		theirIDs[v.id] = true
 		switch {
@@ -201,7 +201,10 @@ func (b *bucket) compareName(name string, theirs, ours []version) (steps []step)
 			}
 		case !common && !fed.Less(v.first):
 			missing = append(missing, v)
-		case common && !protocol.IsProvisionalID(v.id): // The version above such a marker has replaced it here.
+		case !common:
+			// The feed will bring v. An imported version replaces the provisional marker that may have hidden the one before it.
+			awaitsImport = v.imported
+		case !protocol.IsProvisionalID(v.id): // The version above such a marker has replaced it here.
 			b.noteOlderMissing(name, v)
 		}
 	}
@@ -214,7 +217,8 @@ func (b *bucket) compareName(name string, theirs, ours []version) (steps []step)
 		}
 	}
 	for i, v := range slices.Backward(missing) {
-		steps = append(steps, step{kind: stepBring, name: name, version: v, isNoncurrent: i > 0 && !b.ignoresCurrent})
+		isNoncurrent := i > 0 || awaitsImport
+		steps = append(steps, step{kind: stepBring, name: name, version: v, isNoncurrent: isNoncurrent && !b.ignoresCurrent})
 	}
 	// A lock may refuse a delete, and so leave another version current than the listings suggest.
 	if b.versioned && len(missing) == 0 && (deletes || b.hasOtherCurrent(theirs, ours)) {

@@ -74,6 +74,38 @@ func testImportAtSource(s *sites) {
 	s.requireEqual()
 }
 
+// testPassDuringImport: the import continues between the start of the pass and its listing.
+func testPassDuringImport(s *sites) {
+	importVersion := func(name string, number int64, isNoncurrent bool) client.Object {
+		id := fmt.Sprint(number)
+		return s.put(s.source, name, id, client.Importing(client.Import{VersionID: id, Modified: time.UnixMilli(1000 * number), Noncurrent: isNoncurrent}))
+	}
+	imported := []string{"finished", "unfinished", "withdrawn"}
+	for _, name := range imported {
+		importVersion(name, 1, true)
+	}
+	s.put(s.source, "overwritten", "1")
+	b := s.planned()
+	importVersion("finished", 2, false)
+	importVersion("unfinished", 2, true)
+	withdrawn := importVersion("withdrawn", 2, false)
+	s.put(s.source, "overwritten", "2")
+	for b.head.GetComparing() {
+		s.check(b.takeTurn(s.Context()))
+	}
+	for _, name := range imported {
+		s.expect(s.target, name, "")
+	}
+	s.expect(s.target, "overwritten", "1") // It was current when the pass began.
+
+	s.deleteByID(s.source, withdrawn.Name, withdrawn.VersionID)
+	s.replicate(Config{})
+	for name, want := range map[string]string{"finished": "2", "unfinished": "", "withdrawn": "1", "overwritten": "2"} {
+		s.expect(s.target, name, want)
+	}
+	s.requireEqual()
+}
+
 func testUndoneWithoutTrash(s *sites) {
 	s.put(s.source, "page", "good")
 	bad := s.put(s.source, "page", "bad")

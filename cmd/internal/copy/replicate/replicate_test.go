@@ -62,6 +62,7 @@ func TestReplicate(t *testing.T) {
 	s.with("purges count once", versioned, func(s *sites) { testDeletesCountOnce(s, true) })
 	s.with("killed comparison", versioned, testKilledComparison)
 	s.with("import at the source", versioned, testImportAtSource)
+	s.with("pass during an import", versioned, testPassDuringImport)
 	s.with("senders", versioned, testSendersStayAtTheSource)
 	s.with("undone uploads", versioned, testUndoneUploads)
 	s.with("undone without a trash", versioned, testUndoneWithoutTrash)
