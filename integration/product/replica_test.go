@@ -100,10 +100,16 @@ func (w *world) replicate(key string, flags ...string) (named []string) {
 	if w.keysLag && (!w.restored[w.active] || slices.Contains(flags, "--start-over")) {
 		w.fail("the run leaves out the keys, and the model knows no cause: %v", r)
 	}
-	if r.exit != 0 && len(named) == 0 && !w.keysLag {
+	if r.exit != 0 && len(named) == 0 && !w.keysLag && !w.explainsKeptAccess(strings.Join(said.Lacks, "\n")) {
 		w.fail("replicate names no bucket, and has ended with %v", r)
 	}
 	return named
+}
+
+// explainsKeptAccess reports whether lacks names ended identities that stay in force, and the model knows why: those that
+// are newer than the version of the rejoin look like the standby's own.
+func (w *world) explainsKeptAccess(lacks string) bool {
+	return w.rejoinLags && strings.Contains(lacks, "they stay in force")
 }
 
 // copied is a bucket at the source, and at the target before and after a run. Each may be nil.

@@ -52,6 +52,11 @@ func (p *principal) endSessions(s *site) {
 	}
 }
 
+// forgetOtherSessions drops those of the standby. They end if a replication sees the restriction before it is lifted.
+func (p *principal) forgetOtherSessions(s *site) {
+	p.sessions = slices.DeleteFunc(slices.Clone(p.sessions), func(one *session) bool { return one.site != s })
+}
+
 // newPrincipal makes replication carry keys, so that the principal is at whichever site is active.
 func (w *world) newPrincipal(kind string) *principal {
 	if w.fullKey != replicatorKey {
@@ -119,6 +124,7 @@ func changeRights(s *site, p *principal) {
 		s.manage(p, p.kind, "set", give, p.name)
 	} else {
 		s.manage(p, p.kind, "set", take, p.name)
+		p.forgetOtherSessions(s)
 	}
 }
 
@@ -126,6 +132,7 @@ func disableOrEnable(s *site, p *principal) {
 	p.isDisabled = !p.isDisabled
 	s.manage(p, p.kind, "set", fmt.Sprint("--disabled=", p.isDisabled))
 	p.endSessions(s)
+	p.forgetOtherSessions(s)
 }
 
 func deletePrincipal(s *site, p *principal) {

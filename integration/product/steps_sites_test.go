@@ -217,7 +217,7 @@ func (s *site) promote() (rejoin string) {
 				w.fail("the model knows no cause for the failure of %s: %v", p.Bucket, r)
 			}
 		}
-		if p.Incomplete != "" && w.carried[p.Bucket] != nil {
+		if p.Incomplete != "" && w.carried[p.Bucket] != nil && !w.explainsKeptAccess(p.Incomplete) {
 			w.fail("the last run has not reported %s, and the promotion does: %v", p.Bucket, r)
 		}
 		incomplete += min(len(p.Failed)+len(p.Incomplete), 1)

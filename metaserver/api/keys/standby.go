@@ -214,7 +214,7 @@ func (v *Verbs) planPromotion(
 		(q.GetOverwrite() || !state.VersionFromPB(q.GetRejoined()).Less(state.VersionFromPB(own.Version)))
 	switch {
 	case q.GetOnlyEndSecret() && exists && mayReplace && !row.Standby.Revoked:
-		return v.planEndOfSecret(own, row)
+		return v.planEndOfSecret(r, own, row)
 	case q.GetOnlyEndSecret():
 		return protocol.KeyKept, nil, nil
 	case expired && (!exists || own.HasEnded(now)):
@@ -257,9 +257,9 @@ func (v *Verbs) planPromotion(
 	return outcome, &record.Command{Body: &record.Command_ImportKey{ImportKey: put}}, nil
 }
 
-// planEndOfSecret returns the command that ends a secret which the source has replaced, or nil. The key does not get the
-// source's secret, because the source gives nobody access before a promotion.
-func (v *Verbs) planEndOfSecret(own state.ClientKey, row *record.StandbyKey) (outcome string, change *record.Command, err error) {
+// planEndOfSecret returns the command that ends the secret of a key which the source has rotated or restricted, or nil. The
+// key does not get the source's secret or rights, because the source gives nobody access before a promotion.
+func (v *Verbs) planEndOfSecret(r state.Reader, own state.ClientKey, row *record.StandbyKey) (outcome string, change *record.Command, err error) {
 	sealer, err := v.cfg.Sealer()
 	if err != nil {
 		return "", nil, err
@@ -268,12 +268,34 @@ func (v *Verbs) planEndOfSecret(own state.ClientKey, row *record.StandbyKey) (ou
 	if err != nil {
 		return "", nil, err
 	}
+	isRestricted, err := isRestrictedAtSource(r, own, row.Standby.Key)
+	if err != nil {
+		return "", nil, err
+	}
 	unused := sealer.deriveUnusedSecret(own.ID)
-	if v.hasSecret(own, theirs.Secret) || v.hasSecret(own, unused) {
+	mayStay := v.hasSecret(own, theirs.Secret) && !isRestricted
+	if mayStay || v.hasSecret(own, unused) {
 		return protocol.KeyUnchanged, nil, nil
 	}
 	rotate := &record.RotateKey{Id: own.ID, Sealed: sealer.Seal(own.ID, unused), IfVersion: own.Version, FollowsSource: true}
 	return protocol.KeyChanged, &record.Command{Body: &record.Command_RotateKey{RotateKey: rotate}}, nil
+}
+
+// isRestrictedAtSource reports whether a key may allow more here than at the source, or for longer.
+func isRestrictedAtSource(r state.Reader, own state.ClientKey, theirs *pb.KeyInfo) (bool, error) {
+	outlives := own.DueUnixMs == 0 || own.DueUnixMs-theirs.EndsUnixMs > sameEndMs
+	switch {
+	case own.Inactive:
+		return false, nil
+	case theirs.Inactive, theirs.EndsUnixMs > 0 && outlives:
+		return true, nil
+	case own.Owner == theirs.Owner && own.Policy == theirs.Policy && areSameGrants(own.Grants, theirs.Grants):
+		return false, nil
+	}
+	put := &record.ImportKey{Id: own.ID, Owner: theirs.Owner, Grants: theirs.Grants, Policy: theirs.Policy}
+	change := &record.Command{Body: &record.Command_ImportKey{ImportKey: put}}
+	err := state.MarkKeptRights(r, change)
+	return change.KeepsRightsAt == nil, err
 }
 
 // findUserOfStandby returns the id, in this cluster, of a replicated access key's user, or "" if the key has no user.

@@ -30,6 +30,7 @@
 //     stops for a bucket whose source has been rolled back.
 //   - No more open: from its creation, a replica has its source's owner, and is limited by its Deny statements.
 //   - Same rights: a user's key becomes valid only if the user, its groups and their policies are as at the source.
+//   - Ended access: after a failback, access that the source ends is ended here, or reported (ended.go).
 //   - Conflicts: an object that was written at the target is replaced, hidden or deleted only on request.
 //   - Buckets are isolated: an error in one never stops another.
 //   - Clocks are used only for retry backoff and for timestamps in reports.

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"google.golang.org/protobuf/proto"
 
@@ -45,7 +44,7 @@ func listIdentities(ctx context.Context, ask askKeys) (all []*pb.Identity, err e
 // copyIdentities replicates the given identities. It continues if one fails, and returns the first error.
 func (k *keyCopy) copyIdentities(ctx context.Context, all []*pb.Identity) (failed error) {
 	for _, x := range all {
-		k.listed[x.GetId()] = x
+		k.listed.add(x)
 		if err := k.copyIdentity(ctx, x); err != nil {
 			failed = cmp.Or(failed, fmt.Errorf("%s: %w", identities.Title(x), err))
 		} else {
@@ -95,82 +94,6 @@ func withoutAdmin(x *pb.Identity) *pb.Identity {
 	return x
 }
 
-// followEnds handles identities that have been active at the target since an earlier failover, and that the source has
-// deleted or disabled. Users and roles are updated immediately, because that grants no access. Groups, policies and
-// providers wait for the next promotion: removing a group or a policy could remove a Deny, and operators may need the
-// provider to sign in. Limits wait too, because they protect the target from its source.
-func (k *keyCopy) followEnds(ctx context.Context, rejoined client.Version) error {
-	here, err := readIdentities(ctx, k.Target)
-	if err != nil {
-		return err
-	}
-	deleted, err := findRevoked(ctx, k.askSource, here.listStandbyIDs())
-	if err != nil {
-		return err
-	}
-	findUnsent := sync.OnceValues(func() (map[string]bool, error) { return findUnsentKeys(ctx, k.Target) })
-	for _, own := range here.all {
-		switch theirs := k.listed[own.GetId()]; {
-		case theirs == nil && deleted[identities.StandbyID(own.GetId())]:
-			err = k.followDeletion(ctx, own, rejoined)
-		case !theirs.GetDisabled() || own.GetDisabled():
-		case !isPrincipal(own) || hasChangedSince(own, rejoined):
-			k.stillInForce = append(k.stillInForce, identities.Title(own))
-		default:
-			var unsent map[string]bool
-			if unsent, err = findUnsent(); err == nil {
-				err = k.followDisabling(ctx, own, unsent[identities.StandbyID(own.GetId())])
-			}
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// followDisabling disables the target's identity own, and records that in its standby copy, unless own has other
-// changes that the source lacks. Without that record, a promotion would mistake the disabling for an operator's change,
-// and keep it even if the source has enabled the identity again.
-func (k *keyCopy) followDisabling(ctx context.Context, own *pb.Identity, hasOwnChanges bool) error {
-	own.Disabled = true
-	resp, err := admin.New(k.Target).PutIdentity(ctx, &pb.IdentityPutRequest{Identity: own, IfVersion: own.GetVersion()})
-	standby := k.copied[own.GetId()]
-	if err != nil || hasOwnChanges || standby == nil {
-		return err
-	}
-	standby.Key.Version = resp.GetIdentity().GetVersion()
-	return k.store(ctx, standby, "")
-}
-
-func (k *keyCopy) followDeletion(ctx context.Context, own *pb.Identity, rejoined client.Version) error {
-	id := identities.StandbyID(own.GetId())
-	stored := k.stored[id]
-	if stored != nil && !bytes.Equal(stored.GetSource(), k.source[:]) {
-		return nil
-	}
-	switch {
-	case !isPrincipal(own):
-	case hasChangedSince(own, rejoined) && !isDisabledBySource(own, stored):
-		k.stillInForce = append(k.stillInForce, identities.Title(own))
-	default:
-		return deleteIdentity(ctx, k.Target, own) // Its copy stays in k.stored, and so is forgotten.
-	}
-	if delete(k.stored, id); stored.GetRevoked() {
-		return nil
-	}
-	return k.store(ctx, &pb.StandbyKey{Key: &pb.KeyInfo{Id: id}, Revoked: true}, "")
-}
-
-// isDisabledBySource reports whether the source may override a user or role that is disabled here. It may if
-// followDisabling made the last change, or if the identity is disabled at both sites, so that the source's version
-// grants no access.
-func isDisabledBySource(own *pb.Identity, standby *pb.StandbyKey) bool {
-	theirs := standby.GetIdentity()
-	return isPrincipal(own) && own.GetId() == theirs.GetId() && own.GetDisabled() &&
-		(theirs.GetDisabled() || pbversion.From(standby.GetKey().GetVersion()) == pbversion.From(own.GetVersion()))
-}
-
 func isPrincipal(x *pb.Identity) bool {
 	return x.GetKind() == identities.User || x.GetKind() == identities.Role
 }
@@ -215,6 +138,17 @@ func (s *identitySet) add(x *pb.Identity) {
 func (s *identitySet) listStandbyIDs() (ids []string) {
 	for _, x := range s.all {
 		ids = append(ids, identities.StandbyID(x.GetId()))
+	}
+	return ids
+}
+
+// findOperators returns the ids of the groups with the grant admin, and of their providers.
+func (s *identitySet) findOperators() map[string]bool {
+	ids := map[string]bool{}
+	for _, x := range s.all {
+		if hasAdmin(x) {
+			ids[x.GetId()], ids[x.GetMirror().GetProviderId()] = true, true
+		}
 	}
 	return ids
 }

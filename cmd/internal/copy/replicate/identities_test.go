@@ -227,8 +227,8 @@ func testLeavingTravels(s *sites) {
 	for _, ref := range []*pb.IdentityRef{bob, cy, other} {
 		s.changeIdentity(b, ref, func(x *pb.Identity) { x.Disabled, x.Description = true, "has left" })
 	}
-	if notes := string(follow().Notes); s.mayRead(a, bobs.ID, "a") || !strings.Contains(notes, `until you do that here: provider "other"`) {
-		s.Errorf("a disabled user is in force at the other site, or nobody learns of a provider: %s", notes)
+	if follow(); s.mayRead(a, anns.ID, "a") || s.mayRead(a, bobs.ID, "a") || !s.findIdentity(a, other).GetDisabled() {
+		s.Error("a person without groups, a disabled user or a disabled provider is in force at the other site")
 	}
 	s.must(admin.New(b).DeleteIdentity(s.Context(), &pb.IdentityDeleteRequest{Identity: cy}))
 	if follow(); s.findIdentity(a, cy) != nil {

@@ -37,24 +37,23 @@ type keyCopy struct {
 	// current has the source's keys whose standby keys are up to date. A promotion would activate them.
 	current []*pb.KeyInfo
 	omitted omissions
-	// stillValid lists the ids of access keys that the source has revoked, but that stay valid at the target because
-	// they count as the target's own.
-	stillValid []string
 
-	// listed holds the source's identities by id. waitingIdentities counts those that are stored at the target and
+	// listed holds the source's identities. waitingIdentities counts those that are stored at the target and
 	// await a failover.
-	listed            map[string]*pb.Identity
+	listed            *identitySet
 	waitingIdentities int
 	// copied holds the target's inactive standby records of the source's identities.
 	copied map[string]*pb.StandbyKey
-	// stillInForce lists the identities that the source has deleted or disabled, but that are still active at the
-	// target.
+	// stillInForce lists the keys and identities that the source has revoked, deleted or disabled, but that are still
+	// active at the target, because they count as its own.
 	stillInForce []string
+	// widerHere lists the identities that keep more rights than at the source, by a decision of the target's operators.
+	widerHere []string
 }
 
 // copyKeys replicates the source's access keys. It continues if one fails, and returns the first error.
 func (r *replicator) copyKeys(ctx context.Context, source following) (k *keyCopy, err error) {
-	k = &keyCopy{replicator: r, source: r.Source.Cluster(), listed: map[string]*pb.Identity{}, copied: map[string]*pb.StandbyKey{}}
+	k = &keyCopy{replicator: r, source: r.Source.Cluster(), listed: newIdentitySet(), copied: map[string]*pb.StandbyKey{}}
 	if k.stored, err = readStandbyKeys(ctx, r.Target); err != nil {
 		return k, err
 	}
@@ -211,14 +210,14 @@ func (k *keyCopy) store(ctx context.Context, s *pb.StandbyKey, secret string) er
 // followRevocations applies the source's revocations to keys that are valid here since an earlier failover. A
 // revocation grants no access, so it does not wait for the next promotion.
 func (k *keyCopy) followRevocations(ctx context.Context, rejoined client.Version) error {
-	var valid []string
+	valid := map[string]*pb.KeyInfo{}
 	for key, err := range admin.New(k.Target).Keys(ctx) {
 		if err != nil {
 			return err
 		}
-		valid = append(valid, key.GetId())
+		valid[key.GetId()] = key
 	}
-	revoked, err := findRevoked(ctx, k.askSource, valid)
+	revoked, err := findRevoked(ctx, k.askSource, slices.Collect(maps.Keys(valid)))
 	if err != nil {
 		return err
 	}
@@ -237,22 +236,33 @@ func (k *keyCopy) followRevocations(ctx context.Context, rejoined client.Version
 			return err
 		}
 		if resp.GetOutcome() == protocol.KeyKept {
-			k.stillValid = append(k.stillValid, protocol.Quote(id))
+			k.stillInForce = append(k.stillInForce, "key "+protocol.Quote(id))
 		}
 	}
 	if err := k.followEnds(ctx, rejoined); err != nil {
 		return err
 	}
-	return k.followRotations(ctx, valid, rejoined)
+	if err := k.endSecrets(ctx, valid, rejoined); err != nil {
+		return err
+	}
+	for _, key := range k.current {
+		if own := valid[key.GetId()]; own != nil && key.GetInactive() && !own.GetInactive() && !k.isChecked(key) {
+			k.stillInForce = append(k.stillInForce, "key "+protocol.Quote(key.GetId()))
+		}
+	}
+	return nil
 }
 
-// followRotations ends the secrets that the source has replaced, in the keys that are valid here since an earlier
-// failover. valid has their ids, sorted.
-func (k *keyCopy) followRotations(ctx context.Context, valid []string, rejoined client.Version) error {
+func (k *keyCopy) isChecked(key *pb.KeyInfo) bool {
+	return k.checkedSecrets[key.GetId()] == pbversion.From(key.GetVersion())
+}
+
+// endSecrets ends the secrets of those keys in valid that the source has rotated, restricted or made inactive. An inactive
+// key that keeps its secret stays unchecked.
+func (k *keyCopy) endSecrets(ctx context.Context, valid map[string]*pb.KeyInfo, rejoined client.Version) error {
 	unchecked := slices.DeleteFunc(slices.Clone(k.current), func(key *pb.KeyInfo) bool {
-		_, isValid := slices.BinarySearch(valid, key.GetId())
-		keepsOldSecret := key.GetOldSecretEndsUnixMs() != 0
-		return !isValid || keepsOldSecret || k.checkedSecrets[key.GetId()] == pbversion.From(key.GetVersion())
+		keepsOldSecret := key.GetOldSecretEndsUnixMs() != 0 && !key.GetInactive()
+		return valid[key.GetId()] == nil || keepsOldSecret || k.isChecked(key)
 	})
 	if rejoined.IsZero() || len(unchecked) == 0 {
 		return nil
@@ -266,13 +276,19 @@ func (k *keyCopy) followRotations(ctx context.Context, valid []string, rejoined 
 		return err
 	}
 	for _, key := range unchecked {
-		if !unsent[key.GetId()] { // Otherwise the secret here is the newer one.
+		isOwn := unsent[key.GetId()] // The key here is the newer one.
+		if !isOwn {
 			q := &pb.KeyPromoteRequest{Id: key.GetId(), Rejoined: pbversion.To(rejoined), OnlyEndSecret: true}
-			if _, err := admin.New(k.Target).PromoteKey(ctx, q); err != nil {
+			resp, err := admin.New(k.Target).PromoteKey(ctx, q)
+			if err != nil {
 				return err
 			}
+			isOwn = resp.GetOutcome() == protocol.KeyKept
 		}
-		k.checkedSecrets[key.GetId()] = pbversion.From(key.GetVersion())
+		isStillActive := isOwn && key.GetInactive() && !valid[key.GetId()].GetInactive()
+		if !isStillActive {
+			k.checkedSecrets[key.GetId()] = pbversion.From(key.GetVersion())
+		}
 	}
 	return nil
 }

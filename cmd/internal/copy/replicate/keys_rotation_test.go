@@ -10,14 +10,15 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
+func (s *sites) hasSecret(c *client.Client, id, secret string) bool {
+	_, err := admin.New(c).ImportKey(s.Context(), &pb.KeyImportRequest{Id: id, Secret: secret, Update: true, KeepName: true, KeepGrants: true, DryRun: true})
+	return err == nil
+}
+
 func TestAReplacedSecretEndsAtBothSites(t *testing.T) {
 	tier.Need(t, tier.CI)
 	startSites(t).with("rotations", client.BucketChange{}, func(s *sites) {
 		ctx := s.Context()
-		has := func(c *client.Client, id, secret string) bool {
-			_, err := admin.New(c).ImportKey(ctx, &pb.KeyImportRequest{Id: id, Secret: secret, Update: true, KeepName: true, KeepGrants: true, DryRun: true})
-			return err == nil
-		}
 		rotate := func(c *client.Client, id string, keepOld time.Duration) string {
 			resp, err := admin.New(c).RotateKey(ctx, id, keepOld)
 			s.must(err)
@@ -30,7 +31,7 @@ func TestAReplacedSecretEndsAtBothSites(t *testing.T) {
 		unsent := rotate(s.source, late.ID, 0)
 		s.put(s.source, "a", "1")
 		s.replicate(Config{})
-		if s.promoteKeys(s.target, s.bucket); has(s.target, early.ID, early.SecretText()) {
+		if s.promoteKeys(s.target, s.bucket); s.hasSecret(s.target, early.ID, early.SecretText()) {
 			s.Error("a replaced secret works after the failover")
 		}
 
@@ -39,14 +40,14 @@ func TestAReplacedSecretEndsAtBothSites(t *testing.T) {
 		back := Config{Source: s.target, Target: s.source, Rejoin: s.status(s.target).Complete}
 		for range 2 {
 			s.runWithKeys(back)
-			if has(s.source, leaked.ID, leaked.SecretText()) || has(s.source, leaked.ID, fresh) {
+			if s.hasSecret(s.source, leaked.ID, leaked.SecretText()) || s.hasSecret(s.source, leaked.ID, fresh) {
 				s.Error("the leaked secret works at the other site, or the new one before the promotion")
 			}
-			if !has(s.source, gradual.ID, gradual.SecretText()) || !has(s.source, late.ID, unsent) {
+			if !s.hasSecret(s.source, gradual.ID, gradual.SecretText()) || !s.hasSecret(s.source, late.ID, unsent) {
 				s.Error("a secret has ended that is kept for a while, or that is the newer one")
 			}
 		}
-		if s.promoteKeys(s.source, s.bucket); !has(s.source, leaked.ID, fresh) {
+		if s.promoteKeys(s.source, s.bucket); !s.hasSecret(s.source, leaked.ID, fresh) {
 			s.Error("the promotion has not brought the new secret")
 		}
 	})

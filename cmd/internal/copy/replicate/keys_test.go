@@ -61,7 +61,7 @@ func testLateKeyChanges(s *sites) {
 		s.Errorf("rotated: %s, revoked: %s", got[rotated.ID], got[revoked.ID])
 	}
 	// Without a rejoin, the second site takes the key for its own.
-	if done := s.runWithKeys(Config{Source: s.source, StartOver: true}); !strings.Contains(string(done.Notes), revoked.ID) {
+	if done := s.runWithKeys(Config{Source: s.source, StartOver: true}); !strings.Contains(string(done.Lacks), revoked.ID) {
 		s.Errorf("%+v", done)
 	}
 }

@@ -48,7 +48,7 @@ type identityPromotion struct {
 func (p Promoter) newIdentityPromotion(rejoined client.Version, unsent map[string]bool, standby []*pb.StandbyKey) *identityPromotion {
 	m := &identityPromotion{
 		Promoter: p, rejoined: rejoined, unsent: unsent, theirs: newIdentitySet(), standby: map[string]*pb.StandbyKey{},
-		ofOperators: map[string]bool{}, arrived: map[string]bool{}, needed: map[string]bool{},
+		arrived: map[string]bool{}, needed: map[string]bool{},
 	}
 	for _, s := range standby {
 		if id := identities.FromStandbyID(s.GetKey().GetId()); s.GetIdentity() != nil {
@@ -56,6 +56,7 @@ func (p Promoter) newIdentityPromotion(rejoined client.Version, unsent map[strin
 			m.standby[id] = s
 		} else if id != "" {
 			m.deleted = append(m.deleted, id)
+			m.standby[id] = s
 		}
 	}
 	return m
@@ -66,7 +67,7 @@ func (p Promoter) newIdentityPromotion(rejoined client.Version, unsent map[strin
 // and so come before all: no user or key is ever valid without its limit.
 func (m *identityPromotion) compare(a, b *pb.Identity) int {
 	rank := func(x *pb.Identity) int {
-		rank := 2 * slices.Index(identitysetting.All, identitysetting.KindOf(x))
+		rank := 2 * rankOfKind(x)
 		if m.here.byID[x.GetId()] == nil {
 			rank++
 		}
@@ -86,12 +87,8 @@ func (m *identityPromotion) run(ctx context.Context) (err error) {
 		return err
 	}
 	slices.SortFunc(m.theirs.all, m.compare)
+	m.ofOperators = m.here.findOperators()
 	var gone []*pb.Identity
-	for _, x := range m.here.all {
-		if hasAdmin(x) {
-			m.ofOperators[x.GetId()], m.ofOperators[x.GetMirror().GetProviderId()] = true, true
-		}
-	}
 	for _, id := range m.deleted {
 		if own := m.here.byID[id]; own != nil {
 			gone = append(gone, own)

@@ -140,18 +140,18 @@ func (r *replicator) surveyKeys(ctx context.Context, source following) (k *keyCo
 		return &keyCopy{}, "", "" // The buckets say why.
 	}
 	k, err := r.copyKeys(ctx, source)
+	var lacks, notes []string
 	if err != nil {
-		lack = "not all keys are copied: " + err.Error()
-	}
-	var notes []string
-	if len(k.stillValid) > 0 {
-		notes = append(notes, "keys that the source has revoked are valid here until `ashlar key revoke`: "+nameSome(k.stillValid))
+		lacks = append(lacks, "not all keys are copied: "+err.Error())
 	}
 	if len(k.stillInForce) > 0 {
-		notes = append(notes, "the source has deleted or disabled these, and they stay in force until you do that here: "+nameSome(k.stillInForce))
+		lacks = append(lacks, "the source has revoked, deleted or disabled these, and they stay in force until you do that here: "+nameSome(k.stillInForce))
+	}
+	if len(k.widerHere) > 0 {
+		notes = append(notes, "these allow more here than at the source, because they were changed here or serve operators: "+nameSome(k.widerHere))
 	}
 	notes = append(notes, k.omitted.describe()...)
-	return k, lack, strings.Join(notes, "; ") // A report has space for one.
+	return k, strings.Join(lacks, "; "), strings.Join(notes, "; ") // A report has space for one of each.
 }
 
 // following summarizes the replication state of all buckets that a cluster replicates from one source.
