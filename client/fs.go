@@ -10,9 +10,9 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// FS returns a bucket as a read-only file system, which is also an fs.StatFS and an fs.SubFS. ctx applies to all its
-// calls and files. It takes WithLevel and At. Without At each call sees the current state, so a walk may see concurrent
-// changes.
+// FS returns a bucket as a read-only file system, which is also an fs.StatFS, an fs.SubFS and an fs.GlobFS. ctx
+// applies to all its calls and files. It takes WithLevel and At. Without At each call sees the current state, so a walk
+// may see concurrent changes.
 //
 // Objects are files with the methods of a Reader that was opened with OnDemand. The Sys of their fs.FileInfo is the
 // Object. A directory exists while a name begins with its path and a slash, and has no date. The root exists while the
@@ -20,9 +20,12 @@ import (
 //
 // Some objects do not fit into a tree:
 //
-//   - A name that is no valid path (fs.ValidPath), such as "a//b" or "../a", is left out.
-//   - An object "a/" only makes the directory "a" exist.
-//   - An object "a" hides the directory "a" from listings and walks. "a/b" can still be opened.
+//   - a name that is no valid path (fs.ValidPath), such as "a//b" or "../a"
+//   - an object "a/" with content; an empty one only makes the directory "a" exist
+//   - "a/b" beside an object "a", although it can be opened
+//
+// ReadDir of their directory returns the other entries, and then an error that matches fs.ErrInvalid. So a walk or
+// os.CopyFS never succeeds without them. Glob matches the other entries.
 //
 // Open, Stat and ReadDir fail with an *fs.PathError. To tell a missing file from a directory, the key must be allowed
 // to list; otherwise the error is fs.ErrPermission. Objects hide directories, and not the reverse, so that opening a
@@ -43,6 +46,8 @@ type bucketFS struct {
 	level, at    Option
 	// invalid is the error of all calls if the arguments of FS were wrong.
 	invalid error
+	// skipsMisfits lets ReadDir leave out the objects that do not fit into a tree without an error.
+	skipsMisfits bool
 }
 
 // Open opens a file or a directory.
@@ -85,6 +90,13 @@ func (f *bucketFS) Sub(dir string) (fs.FS, error) {
 	sub := *f
 	sub.root = f.prefixOf(dir)
 	return &sub, nil
+}
+
+// Glob returns the paths that match a pattern. fs.Glob alone would silently drop each directory whose ReadDir fails.
+func (f *bucketFS) Glob(pattern string) ([]string, error) {
+	lenient := *f
+	lenient.skipsMisfits = true
+	return fs.Glob(struct{ fs.StatFS }{&lenient}, pattern)
 }
 
 func (f *bucketFS) prefixOf(dir string) string {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"io"
 	"io/fs"
 	"path"
@@ -21,6 +22,8 @@ type bucketDir struct {
 	// files are the listed files whose names are prefixes of the last entry. A file hides a directory of the same name,
 	// and only these files can still do so. The directory may be listed much later: "a", "a.txt", "a/".
 	files []string
+	// misfit is the first listed key that no entry stands for.
+	misfit string
 }
 
 // listMore lists up to n more keys.
@@ -44,16 +47,19 @@ func (d *bucketDir) add(e Entry) {
 	name := strings.TrimSuffix(strings.TrimPrefix(e.Key(), d.prefix), "/")
 	d.files = slices.DeleteFunc(d.files, func(file string) bool { return !strings.HasPrefix(name, file) })
 	switch {
-	case name == "." || !fs.ValidPath(name):
+	case e.Key() == d.prefix && e.Size == 0: // a folder marker
+	case name == "." || !fs.ValidPath(name) || slices.Contains(d.files, name):
+		d.misfit = cmp.Or(d.misfit, e.Key())
 	case !e.IsPrefix():
 		d.files = append(d.files, name)
 		d.unread = append(d.unread, fs.FileInfoToDirEntry(infoOfObject(e.Object)))
-	case !slices.Contains(d.files, name):
+	default:
 		d.unread = append(d.unread, fs.FileInfoToDirEntry(fileInfo{name: name}))
 	}
 }
 
-// ReadDir returns the next n entries in the order of the bucket, or all if n is not positive.
+// ReadDir returns the next n entries in the order of the bucket, or all if n is not positive. If an object does not fit
+// into the tree, the directory ends with an error.
 func (d *bucketDir) ReadDir(n int) (entries []fs.DirEntry, err error) {
 	if d.closed {
 		err = fs.ErrClosed
@@ -66,6 +72,12 @@ func (d *bucketDir) ReadDir(n int) (entries []fs.DirEntry, err error) {
 		count = min(count, n)
 	}
 	entries, d.unread = d.unread[:count:count], d.unread[count:]
+	isAtEnd := err == nil && (n <= 0 || count == 0)
+	if isAtEnd && d.misfit != "" && !d.fsys.skipsMisfits {
+		err = protocol.Errorf(protocol.InvalidArgument,
+			"%s is left out, because it is no valid path or an object has the name of that directory; use List and Get, or rename it",
+			protocol.Quote(d.misfit))
+	}
 	switch {
 	case err != nil:
 		err = &fs.PathError{Op: "readdir", Path: d.path, Err: err}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net/http"
 	"net/http/httptest"
@@ -30,6 +29,27 @@ func walk(t *testing.T, fsys fs.FS) (paths []string) {
 	return paths
 }
 
+// checkMisfit requires that an object which does not fit into the tree fails a copy, and hides no other path.
+func checkMisfit(t *testing.T, fsys fs.FS, name string, want []string) {
+	t.Helper()
+	if err := os.CopyFS(t.TempDir(), fsys); !errors.Is(err, fs.ErrInvalid) || !strings.Contains(err.Error(), "is left out") {
+		t.Errorf("a copy without %q: %v", name, err)
+	}
+	var got []string
+	err := fs.WalkDir(fsys, ".", func(path string, _ fs.DirEntry, err error) error {
+		if err == nil {
+			got = append(got, path)
+		}
+		return nil
+	})
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("beside %q, the tree is %q, want %q: %v", name, got, want, err)
+	}
+	if got, err := fs.Glob(fsys, "d*/*/b*"); err != nil || !slices.Equal(got, []string{"dir/deep/blocks"}) {
+		t.Errorf("beside %q, a pattern matches %q: %v", name, got, err)
+	}
+}
+
 func testFS(t *testing.T, w *world) {
 	fsys := w.c.FS(t.Context(), w.bucket)
 	if _, err := w.c.CreateBucket(t.Context(), w.bucket, client.BucketChange{}); err != nil {
@@ -39,10 +59,12 @@ func testFS(t *testing.T, w *world) {
 		t.Errorf("an empty bucket: %v", err)
 	}
 	// In the bucket, "dir.txt" sorts before "dir/"; in a directory, behind it.
-	for _, name := range []string{"dir.txt", "dir/", "dir/ü ?", "hollow/", "file", "file.txt", "file/hidden", "/rooted", "dir//double", "../up", "dir/.", "./"} {
+	for _, name := range []string{"dir.txt", "dir/ü ?", "file", "file.txt"} {
 		w.put(w.bucket, name, []byte(name))
 	}
-	w.put(w.bucket, "empty", nil)
+	for _, name := range []string{"dir/", "hollow/", "empty"} {
+		w.put(w.bucket, name, nil)
+	}
 	blocks := w.putCycle("dir/deep/blocks", 6)
 
 	want := []string{".", "dir", "dir/deep", "dir/deep/blocks", "dir/ü ?", "dir.txt", "empty", "file", "file.txt", "hollow"}
@@ -51,6 +73,16 @@ func testFS(t *testing.T, w *world) {
 	}
 	if err := fstest.TestFS(fsys, want[1:]...); err != nil {
 		t.Error(err)
+	}
+	for _, name := range []string{"/rooted", "dir//double", "../up", "dir/.", "./", "dir/deep/", "file/hidden"} {
+		w.put(w.bucket, name, []byte(name))
+		checkMisfit(t, fsys, name, want)
+		if name == "file/hidden" {
+			break
+		}
+		if err := w.c.Delete(t.Context(), w.bucket, name); err != nil {
+			t.Fatal(err)
+		}
 	}
 	if got, err := fs.ReadFile(fsys, "file/hidden"); err != nil || string(got) != "file/hidden" {
 		t.Errorf("below an object: %q, %v", got, err)
@@ -117,7 +149,7 @@ func TestFSListsInPages(t *testing.T) {
 			names = append(names, e.Name())
 		}
 	}
-	if err != io.EOF || len(names) != files+2 || !slices.IsSorted(names) || len(slices.Compact(names)) != files+2 {
+	if !strings.Contains(err.Error(), `"a/" is left out`) || len(names) != files+2 || !slices.IsSorted(names) || len(slices.Compact(names)) != files+2 {
 		t.Errorf("%d entries, want %d different ones; %v", len(names), files+2, err)
 	}
 }
