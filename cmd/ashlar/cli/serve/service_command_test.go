@@ -3,6 +3,7 @@ package serve
 import (
 	"bytes"
 	"io"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
@@ -65,6 +66,13 @@ func TestAFileNameMayHaveAComma(t *testing.T) {
 }
 
 func TestServiceStoresAbsolutePaths(t *testing.T) {
+	absolute := func(name string) string {
+		path, err := filepath.Abs(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
 	got := mustParseService(t, "server", "a=1TB", "b", "--metadata-dir", "ssd", "--root-key-file", "key", "--restore-from", "found", "--recovery-key-file", "-")
 	want := service.Line{Role: "server", Folders: []string{absolute("a=1TB"), absolute("b")}, Flags: []service.Flag{
 		{Name: "metadata-dir", Value: absolute("ssd")},
