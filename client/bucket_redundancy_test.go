@@ -8,10 +8,13 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/integration/inorder"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // withCopies is a change of the bucket's replication factor.
@@ -24,6 +27,17 @@ func (w *world) setBucket(c *client.Client, change client.BucketChange) client.B
 		w.t.Fatal(err)
 	}
 	return b
+}
+
+// pauseConversions keeps the cluster from giving existing objects more copies by itself.
+func (w *world) pauseConversions() (resume func()) {
+	set := func(q *pb.WorkSetRequest) {
+		if _, err := admin.New(w.c).SetWork(w.t.Context(), q); err != nil {
+			w.t.Error(err)
+		}
+	}
+	set(&pb.WorkSetRequest{Pause: 1 << state.PausedConvert})
+	return func() { set(&pb.WorkSetRequest{Resume: 1 << state.PausedConvert}) }
 }
 
 // countCopies returns the number of copies of each block of content, which was cut into
@@ -73,14 +87,12 @@ func testRedundancy(t *testing.T, w *world) {
 	tripled := randomBytes(w.rng, 2<<20)
 	w.put(w.bucket, "tripled", tripled)
 	w.waitForCopies("three copies of what is put now", tripled, 1<<20, 3)
-	if got := w.countCopies(single, 1<<20); !slices.Equal(got, []int{1, 1, 1}) {
-		t.Errorf("what was put before has %v", got)
-	}
+	w.waitForCopies("three copies of what was put before", single, 1<<20, 3)
 	if o, err := w.c.Stat(ctx, w.bucket, "tripled"); err != nil || o.Redundancy != 0 {
 		t.Errorf("%+v, %v", o, err)
 	}
+	w.setBucket(other, withCopies(1))
 	w.put(w.bucket, "again", single)
-	w.waitForCopies("three copies of what is shared with one that asks for them", single, 1<<20, 3)
 	if s, err := w.c.StatBlock(ctx, protocol.HashOf(single[:1<<20])); err != nil || s.Redundancy != 3 || !slices.Equal(s.ReferencesByRedundancy[:2], []uint64{1, 1}) {
 		t.Errorf("%+v, %v", s, err)
 	}
@@ -160,6 +172,7 @@ func TestRedundancyWithoutNodes(t *testing.T) {
 func testRenew(t *testing.T, w *world) {
 	tier.Need(t, tier.CI)
 	ctx := t.Context()
+	defer w.pauseConversions()()
 	w.setBucket(w.c, withCopies(1))
 	// Many blocks, but few different ones.
 	const small = 4 << 10
@@ -213,6 +226,7 @@ func testRenew(t *testing.T, w *world) {
 func TestRenewOvertaken(t *testing.T) {
 	w := newWorld(t)
 	ctx := t.Context()
+	w.pauseConversions()
 	const small = client.MinBlockSize
 	for _, tc := range []struct {
 		name    string

@@ -27,7 +27,7 @@ type facts struct {
 	// of copies is known to exist again. Meanwhile the checkers excuse a missing copy.
 	hurt []bool
 	// promised[i] is the previous write quorum of block i, while the block lacks the copies for a higher one that a
-	// pending copy or the settings require. Otherwise it is 0.
+	// pending copy, a conversion or the settings require. Otherwise it is 0.
 	promised []int
 	// lost[slot][i] is the metadata's version at the time when the node's disk lost the file of block i. A write
 	// acknowledgement up to that version may be false. The zero version means no loss.

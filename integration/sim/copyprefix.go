@@ -245,15 +245,18 @@ func (f *facts) countCopies() map[protocol.Hash]told.Copies {
 	return all
 }
 
-// followPromise records that a pending copy has raised a block's write quorum above its number of copies. Until the
-// block has enough copies, only the previous quorum is guaranteed.
-func (f *facts) followPromise(i int, before, after *record.Block, copyStep bool) {
+// followPromise records that a pending copy or a conversion has raised a block's write quorum above its number of
+// copies. Until the block has enough copies, only the previous quorum is guaranteed. p begins the entry.
+func (f *facts) followPromise(i int, before, after *record.Block, p proposal) {
 	switch was := f.quorumOf(before); {
 	case after.GetRefs() == 0 || f.isSound(after, i):
 		f.promised[i] = 0
-	case copyStep && f.promised[i] == 0 && was < f.quorumOf(after):
+	case f.promised[i] > 0 || was >= f.quorumOf(after):
+	case isCopyStep(p):
 		f.promised[i] = was
 		f.w.cover.Points[cover.PendingRaisedQuorum]++
+	case f.w.mayRaiseCopies(p):
+		f.promised[i] = was
 	}
 }
 

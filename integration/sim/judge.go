@@ -76,7 +76,7 @@ func (f *facts) checkEntry(batch []proposal, results []*record.Result, objects m
 			f.checkQuorumZones(i, before[i], row)
 		}
 		f.forgetLosses(i, before[i], row)
-		f.followPromise(i, before[i], row, copyStep)
+		f.followPromise(i, before[i], row, batch[0])
 		if changed {
 			f.followQuorum(i, row, cluster.Settings, len(batch))
 		}

@@ -208,7 +208,9 @@ func (s *server) runRound() {
 	s.changeBucketCopies()
 	if w.opt.Stripes {
 		s.changeBucketCode()
-		s.convertObjects()
+	}
+	s.convertObjects()
+	if w.opt.Stripes {
 		s.meddleWithStripe(obs.Generation)
 	}
 	s.changeVersioning()

@@ -130,6 +130,9 @@ func (f *facts) whyNotQuiet(emptied bool) string {
 	if number, sweep, err := state.RunningSweep(f.w.log.truth.table); err != nil || sweep != nil {
 		return fmt.Sprintf("sweep %d runs, %v", number, err)
 	}
+	if why := f.whyNotConverted(); why != "" {
+		return why
+	}
 	for i, m := range f.members {
 		switch {
 		case m.State == pb.NodeState_NODE_STATE_JOINING:
@@ -156,6 +159,29 @@ func (f *facts) whyNotQuiet(emptied bool) string {
 		return cmp.Or(f.whyStripesNotQuiet(), f.whyMisplaced())
 	}
 	return f.whyMisplaced()
+}
+
+// whyNotConverted checks that no conversion runs, and that no current object asks for fewer copies than its bucket. It
+// returns the first problem, or "".
+func (f *facts) whyNotConverted() string {
+	table, clusters := f.w.log.truth.table, f.cluster.Settings.Redundancy
+	if running, err := state.Conversions(table, 1); err != nil || len(running) > 0 {
+		return fmt.Sprintf("the conversion %v runs, %v", running, err)
+	}
+	for _, bucket := range f.w.shape.buckets {
+		row, errRow := state.BucketRow(table, bucket)
+		list, errList := state.ListObjects(table, &pb.ListRequest{Bucket: bucket, Limit: 100})
+		if err := cmp.Or(errRow, errList); err != nil {
+			return err.Error()
+		}
+		for _, o := range list.Objects {
+			isReplicated := !o.IsInline && o.Code == 0 && row.Code == 0
+			if isReplicated && cmp.Or(o.Redundancy, clusters) < cmp.Or(row.Redundancy, clusters) {
+				return fmt.Sprintf("%s/%s asks for %d copies, and its bucket for %d", bucket, o.Name, o.Redundancy, row.Redundancy)
+			}
+		}
+	}
+	return ""
 }
 
 // whyMisplaced checks that every live block is on all nodes that the layout chose for it.

@@ -138,8 +138,12 @@ func (f *facts) strength(i int, row *record.Block, stripes []stripe) (strength i
 	return strength
 }
 
-// isJudgedAlone reports whether a command gets its own entry, because the checkers compare stripes before and after it.
+// isJudgedAlone reports whether a command gets its own entry, because the checkers compare stripes or quorums before
+// and after it.
 func (w *world) isJudgedAlone(p proposal) bool {
+	if w.mayRaiseCopies(p) {
+		return true
+	}
 	return w.shape.stripes != nil && (mustKeepStrength(p.cmd) || p.cmd.GetRemoveNode() != nil || w.opt.Born && addsReferences(p))
 }
 

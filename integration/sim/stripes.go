@@ -162,6 +162,11 @@ func (s *server) convertObjects() {
 	}
 }
 
+// mayRaiseCopies reports whether the command may convert objects to a higher replication factor.
+func (w *world) mayRaiseCopies(p proposal) bool {
+	return p.cmd.GetConvertStep() != nil && len(w.shape.copies) > 0
+}
+
 // retryFailedCoding ends the backoff after failed parity computations. It is measured in the log's elapsed time, which
 // no clock jump can advance.
 func (s *server) retryFailedCoding() {

@@ -37,8 +37,8 @@
 //   - copies: if the log counts and trusts a copy, the node has a good file of that version
 //     or a higher one.
 //   - survival: a referenced block has Q counted copies that exist, unless a disk has lost
-//     one since the block's last commit. If a pending copy or a change of the settings raises Q,
-//     the earlier Q counts until the block has the copies.
+//     one since the block's last commit. If a pending copy, a conversion or a change of the settings
+//     raises Q, the earlier Q counts until the block has the copies.
 //   - quorum: an existing block gets new references only while it has Q trusted copies.
 //     Those of a job that copies a prefix are left to the checker prefixes.
 //   - orders: no delete order of the present generation can remove a counted copy.

@@ -7,17 +7,17 @@ import (
 	"github.com/ashlar/ashlar/metaserver/state/record"
 )
 
-// maxConversions bounds how many buckets are converted to a new erasure code at a time, round-robin. The others wait.
+// maxConversions bounds how many buckets are converted at a time, round-robin. The others wait.
 const maxConversions = 16
 
-// convertObjects converts existing objects to the current erasure code of their bucket.
+// convertObjects converts existing objects to the current erasure code or replication factor of their bucket.
 func (l *leading) convertObjects(ctx context.Context) {
 	turn := 0
 	l.runSteps(ctx, "conversions", nil, l.cfg.Timing.TrashTick, func() (more bool, pace int, err error) {
 		var list []state.Converting
 		err = l.readUnlessRolledBack(ctx, func(r state.Reader) error {
 			cluster, err := state.ClusterRow(r)
-			if err != nil || len(cluster.GetCodes()) == 0 || state.IsPaused(cluster, state.PausedConvert) {
+			if err != nil || state.IsPaused(cluster, state.PausedConvert) {
 				return err
 			}
 			pace = l.yieldingPace(int(cluster.GetSettings().GetTranquilityPercent()))

@@ -120,6 +120,16 @@ func TestMetricShowsThatTheLeaderYields(t *testing.T) {
 	}
 }
 
+func TestConversionRunsWithoutErasureCodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBed(t, 4)
+		b.commitObject("a", 1, 2, 3)
+		b.mustApply(&record.Command{Body: &record.Command_PutBucket{PutBucket: &record.PutBucket{Bucket: "bucket", Redundancy: 4}}})
+		b.runDispatcher(b.newDispatcher(), 1)
+		wait.Until(t, "the fourth copy", func() bool { return len(b.blockRow("a").Copies) == 4 })
+	})
+}
+
 func TestConversionPauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := expiryBed{bed: newBed(t, 3)}

@@ -50,9 +50,7 @@ func (a *applier) putBucket(q *record.PutBucket) *record.Result {
 	}
 	switchesTrash := (row.TrashKeepMs > 0) != (q.TrashKeepMs > 0)
 	a.addCode(q)
-	if q.Convert || askedByBucket(row) != cmp.Or(q.Code, q.Redundancy) && a.isConverting(q.Bucket) {
-		a.beginConversion(q.Bucket)
-	}
+	a.convertChanged(row, q)
 	row.CodeByDefault = row.CodeByDefault && q.Code == row.Code && q.CodeWrites && !q.Convert
 	row.RedundancyInherited = row.RedundancyInherited && q.Redundancy == row.Redundancy && q.Code == row.Code && q.CodeWrites == row.CodeWrites && !q.Convert
 	row.TrashKeepMs, row.Redundancy, row.Code, row.CodeWrites = q.TrashKeepMs, q.Redundancy, q.Code, q.CodeWrites

@@ -115,6 +115,7 @@ func (a *applier) followNodes(place func(previousRedundancy uint32)) {
 	}
 	a.cluster.Settings, a.cluster.SettingsVersion = after, VersionToPB(a.version())
 	place(before.Redundancy)
+	a.searchAfterChange(before)
 	a.startReindex(before)
 	a.auditSettings(before, after)
 }

@@ -40,6 +40,7 @@ func (a *applier) setRedundancy(q *record.SetRedundancy) *record.Result {
 		// version makes them fetch it again.
 		a.recomputeLayout(LayoutRedundancy, 0, before.Redundancy)
 		a.startSweep(SweepLayout, 0)
+		a.searchAfterChange(before)
 		a.startReindex(before)
 	}
 	a.auditSettings(before, after)

@@ -236,7 +236,7 @@ var commands = []command{
 		name: "set-new-buckets", level: BornLevel, body: (*record.Command).GetSetNewBuckets, validate: validateNewBuckets, apply: (*applier).setNewBuckets,
 	},
 	&kind[record.ConvertStep]{
-		name: "convert-step", level: 3, body: (*record.Command).GetConvertStep, validate: validateConvertStep, apply: (*applier).convertObjects,
+		name: "convert-step", body: (*record.Command).GetConvertStep, validate: validateConvertStep, apply: (*applier).convertObjects, levelOf: levelOfConvertStep,
 		rows: func(*record.ConvertStep) int { return 2*fewRows + rowsOfItem*MaxBatch },
 	},
 	&kind[record.LeaveOver]{

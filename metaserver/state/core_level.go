@@ -110,6 +110,7 @@ import (
 //	   a node that replaces another one gets its slots (layout_basis.go)
 //	   the audit rows of new and changed keys list their rights (identity_keys.go)
 //	   an imported noncurrent version is hidden until the next one arrives (import_provisional.go)
+//	   existing objects get a higher replication factor of their bucket (stripe_convert.go, stripe_convertsearch.go)
 const FeatureLevel = 10
 
 // Level returns the current feature level; 0 before Bootstrap.

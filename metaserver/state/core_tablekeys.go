@@ -33,7 +33,7 @@ import (
 //	'L' version uint64               record.Layout, the replaced layouts
 //	'M' bucket 0x00 name             pb.ImportCursor, without its bucket and name
 //	'N' name                         record.Webhook
-//	'O' bucket                       record.Conversion
+//	'O' bucket                       record.Conversion; with an empty name, the search for buckets to convert
 //	'P' id bucket                    uint64: the index of multipart uploads (upload_multipart.go)
 //	'Q' id                           record.StandbyKey
 //	'R'                              record.RecoveryKey

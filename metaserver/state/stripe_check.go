@@ -123,10 +123,13 @@ func checkStripeCounts(w *world) error {
 	return nil
 }
 
-// checkConversions checks that the cursor of each conversion to or from erasure coding lies within its bucket. If no
-// conversion is running, every page of an object's block list must have the object's replication factor or code.
+// checkConversions checks that the cursor of each conversion lies within its bucket. If no conversion is running,
+// every page of an object's block list must have the object's replication factor or code.
 func checkConversions(w *world) (err error) {
 	for c := range w.conversions.all {
+		if string(c.key) == allBuckets {
+			continue
+		}
 		cursor := c.row.Cursor
 		if len(cursor) > 0 && (strings.IndexByte(convertedTables, cursor[0]) < 0 || !bytes.HasPrefix(cursor, keyOfName(cursor[0], string(c.key), ""))) {
 			return brokenInvariant("conversions", "that of bucket %s is at %q", c.key, cursor)

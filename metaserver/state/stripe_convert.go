@@ -9,9 +9,9 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// A conversion switches the block references of a bucket's existing objects to the bucket's erasure code, or from a
-// code back to replication. Nothing else about an object changes, so it gets no new version and no event. Background
-// work then codes or copies the blocks.
+// A conversion switches the block references of a bucket's existing objects to the bucket's erasure code, from a code
+// back to replication, or to a higher replication factor. Nothing else about an object changes, so it gets no new
+// version and no event. Background work then codes or copies the blocks.
 //
 // An object and each page of its block list record the redundancy of their own block references, so a half-converted
 // object can be deleted safely. One scan visits all objects. An object that appears in the part already scanned
@@ -28,16 +28,34 @@ const costOfBlock = 32
 func keyConversion(bucket string) []byte { return keyInTable(tableConversions, []byte(bucket)) }
 
 func validateConvertStep(q *record.ConvertStep) error {
+	if q.Bucket == allBuckets {
+		return validateBatch(int(q.Count))
+	}
 	return cmp.Or(protocol.CheckBucket(q.Bucket), validateBatch(int(q.Count)))
 }
 
-// needsConversion is false for a change between two replication factors, which applies only to new objects.
-func needsConversion(from, to uint32) bool {
-	return from != to && max(from, to) > protocol.MaxRedundancy
+// needsConversion is false for a lower replication factor, which applies only to new objects.
+func (a *applier) needsConversion(from, to uint32) bool {
+	changesCode := from != to && max(from, to) > protocol.MaxRedundancy
+	return changesCode || a.addsCopies(from, to)
+}
+
+// addsCopies reports whether from and to are replication factors, and to is the higher one at present. It is false
+// below raisesCopiesLevel.
+func (a *applier) addsCopies(from, to uint32) bool {
+	if a.level() < raisesCopiesLevel || max(from, to) > protocol.MaxRedundancy {
+		return false
+	}
+	clusters := a.cluster.Settings.Redundancy
+	return cmp.Or(to, clusters) > cmp.Or(from, clusters)
+}
+
+func (a *applier) hasConversions() bool {
+	return len(a.cluster.Codes) > 0 || a.level() >= raisesCopiesLevel
 }
 
 func (a *applier) isConverting(bucket string) bool {
-	return len(a.cluster.Codes) > 0 && a.load(keyConversion(bucket), &record.Conversion{})
+	return a.hasConversions() && a.load(keyConversion(bucket), &record.Conversion{})
 }
 
 // mayBeHalfConverted reports whether a running conversion may have given some pages of an object's block list a
@@ -47,11 +65,11 @@ func (a *applier) mayBeHalfConverted(bucket string, o *record.Object) bool {
 }
 
 // convertUploaded requests a redundancy conversion, if needed, when an object takes over the blocks of a staged upload.
-// The upload may have begun before the bucket's erasure code changed. name matters only for a part that a client has
+// The upload may have begun before the bucket's redundancy changed. name matters only for a part that a client has
 // sent.
 func (a *applier) convertUploaded(bucket, name string, o *record.Object) {
-	if len(a.cluster.Codes) > 0 && needsConversion(o.Redundancy, a.bucketRedundancy(bucket)) &&
-		needsConversion(o.Redundancy, a.objectRedundancy(bucket, name)) {
+	if a.hasConversions() && a.needsConversion(o.Redundancy, a.bucketRedundancy(bucket)) &&
+		a.needsConversion(o.Redundancy, a.objectRedundancy(bucket, name)) {
 		a.askForPass(bucket)
 	}
 }
@@ -59,8 +77,23 @@ func (a *applier) convertUploaded(bucket, name string, o *record.Object) {
 // convertReturned requests another conversion scan, if needed, when an object is restored from the trash or from a
 // noncurrent version.
 func (a *applier) convertReturned(bucket string, o *record.Object) {
-	if a.mayBeHalfConverted(bucket, o) || o.BlockCount > 0 && a.isConverting(bucket) && needsConversion(o.Redundancy, a.bucketRedundancy(bucket)) {
+	asked := a.bucketRedundancy(bucket)
+	mayBeMissed := o.BlockCount > 0 && a.needsConversion(o.Redundancy, asked) && a.isConverting(bucket)
+	// The deletion of a bucket can raise the factor of its name, and does not convert its trash (dropWeakRedundancy).
+	lacksCopies := o.BlockCount > 0 && a.addsCopies(o.Redundancy, asked)
+	if mayBeMissed || lacksCopies || a.mayBeHalfConverted(bucket, o) {
 		a.askForPass(bucket)
+	}
+}
+
+// convertChanged begins the conversion, if any, that a change of the bucket's row calls for.
+func (a *applier) convertChanged(row *record.Bucket, q *record.PutBucket) {
+	from, to := askedByBucket(row), cmp.Or(q.Code, q.Redundancy)
+	switch {
+	case q.Convert && len(a.cluster.Codes) > 0, from != to && a.isConverting(q.Bucket):
+		a.beginConversion(q.Bucket)
+	case a.addsCopies(from, to) && a.findConvertedRow(q.Bucket, nil) != nil:
+		a.askForPass(q.Bucket)
 	}
 }
 
@@ -72,10 +105,10 @@ func (a *applier) askForPass(bucket string) {
 	a.store(keyConversion(bucket), c)
 }
 
-// beginConversion starts converting a bucket's objects to or from erasure coding, replacing any running conversion. It
-// does nothing if the bucket has no objects or the cluster has no erasure codes.
+// beginConversion starts converting a bucket's objects to its current redundancy, replacing any running conversion. It
+// does nothing if the bucket has no objects.
 func (a *applier) beginConversion(bucket string) {
-	if first := a.findConvertedRow(bucket, nil); first != nil && len(a.cluster.Codes) > 0 {
+	if first := a.findConvertedRow(bucket, nil); first != nil {
 		a.takeVersion()
 		a.store(keyConversion(bucket), &record.Conversion{Cursor: first})
 	}
@@ -103,7 +136,7 @@ func (a *applier) findConvertedRow(bucket string, cursor []byte) (found []byte) 
 	return found
 }
 
-// convertStep holds the state for converting one batch of a bucket's objects to or from erasure coding.
+// convertStep holds the state for converting one batch of a bucket's objects.
 type convertStep struct {
 	*applier
 	*record.Conversion
@@ -120,6 +153,9 @@ func (a *applier) convertObjects(q *record.ConvertStep) *record.Result {
 	s := &convertStep{applier: a, Conversion: &record.Conversion{}, bucket: q.Bucket, asked: a.bucketRedundancy(q.Bucket), budget: int(q.Count)}
 	if !a.load(keyConversion(q.Bucket), s.Conversion) || !a.hasRoom(fewRows) {
 		return a.finishBatch(effect{ignored: 1}, false)
+	}
+	if q.Bucket == allBuckets {
+		return a.searchBuckets(s.Conversion, s.budget)
 	}
 	for s.budget > 0 && a.err == nil {
 		key := a.findConvertedRow(q.Bucket, s.Cursor)
@@ -156,7 +192,7 @@ func (s *convertStep) finish() *record.Result {
 func (s *convertStep) convertRow(key []byte) (done bool) {
 	stored, o := s.loadOwner(key)
 	to, isLeft := o.Redundancy, false
-	if o.BlockCount > 0 && needsConversion(o.Redundancy, s.asked) {
+	if o.BlockCount > 0 && s.needsConversion(o.Redundancy, s.asked) {
 		if isLeft = s.isLocked(o) && s.weakens(o.Redundancy); !isLeft {
 			to = s.asked
 		}
@@ -231,7 +267,7 @@ func (s *convertStep) convertPages(upload []byte, to uint32) (done bool) {
 }
 
 // haveDonePages reports whether the block list pages that earlier batches processed have this redundancy. The target
-// may have changed since then, if an object lock was set or lifted.
+// may have changed since then, if an object lock was set or lifted, or the cluster's replication factor has changed.
 func (s *convertStep) haveDonePages(redundancy uint32) bool {
 	if s.Offset == 0 {
 		return true

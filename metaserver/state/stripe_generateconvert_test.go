@@ -24,12 +24,16 @@ type convertingBed struct {
 	*stripeBed
 	rng     *rand.Rand
 	buckets []string
+	// redundancies are what buckets may ask for.
+	redundancies []uint32
 	// numbers counts the contents that were named. The content type of an object has its number.
 	numbers int
 	uploads []*openUpload
 	// wasLocked has the content types of all versions that have had a lock.
 	wasLocked map[string]bool
-	events    map[string]int
+	// wasReset has the buckets whose deletion has changed their redundancy.
+	wasReset map[string]bool
+	events   map[string]int
 }
 
 // openUpload has a session of its own.
@@ -48,22 +52,29 @@ type owner struct {
 
 // TestRandomConversions converts buckets in short steps, among random commands on versions, locks, the trash, snapshots,
 // uploads, holds, prefix jobs and stripes. Every invariant must hold after each. A step changes only what objects ask
-// for, and weakens no locked version. While no conversion runs, no other object is left to convert.
+// for, weakens no locked version, and lowers no replication factor. While no conversion runs, no other object is left to
+// convert. The runs begin at feature level 3 or 10, and some have no erasure codes.
 func TestRandomConversions(t *testing.T) {
 	tier.Need(t, tier.CI)
 	const steps, mostRuns = 400, 120
 	rng, events := rand.New(rand.NewPCG(chance.Seed(t), 0)), map[string]int{}
-	runs, needsAllEvents := runLength(300), tier.Sample(false, true, true)
+	runs, needsAllEvents := max(runLength(300), 3), tier.Sample(false, true, true)
 	wanted := []string{
 		"converted in o", "converted in V", "converted in t", "converted in Y", "converted with pages", "converted with a lock", "left with a lock", "stripe sealed",
+		"more copies", "bucket found",
 		"append-upload", "undelete", "delete-versions", "copy-prefix-step", "hold", "empty-trash", "trim-past", "unreference", "dissolve-stripes",
 	}
 	for run := 0; run < runs || needsAllEvents && slices.ContainsFunc(wanted, func(event string) bool { return events[event] == 0 }); run++ {
 		if run == runs+mostRuns {
 			t.Fatalf("of %q, only these have happened: %v", wanted, events)
 		}
-		b := &convertingBed{stripeBed: &stripeBed{machine: newMachine(t)}, rng: rng, buckets: []string{"coded", "other"}, wasLocked: map[string]bool{}, events: events}
-		b.bootstrapAt(3, 5)
+		b := &convertingBed{stripeBed: &stripeBed{machine: newMachine(t)}, rng: rng, buckets: []string{"coded", "other"}, events: events}
+		b.wasLocked, b.wasReset = map[string]bool{}, map[string]bool{}
+		b.redundancies = []uint32{0, 0, 1, 4, 2<<8 | 1, 2<<8 | 1, 2<<8 | 2, 2<<8 | 3}
+		if run%3 == 1 {
+			b.redundancies = []uint32{0, 0, 1, 2, 3, 4}
+		}
+		b.bootstrapAt([]uint32{3, 10, 10}[run%3], 5)
 		b.mustApply(createBucketCommand("coded", &pb.BucketChange{}))
 		if rng.IntN(3) > 0 {
 			b.mustApply(updateBucketCommand("coded", &pb.BucketChange{Versioning: versioningEnabled, ObjectLock: true}))
@@ -109,9 +120,15 @@ func (b *convertingBed) act() {
 		snapshot := seeded.Pick(b.rng, "first", "second")
 		b.try(seeded.Pick(b.rng, createSnapshotCommand(bucket, snapshot, nil), deleteSnapshotCommand(bucket, snapshot)))
 	case n < 84:
+		before := b.bucketInfo(bucket)
 		b.try(seeded.Pick(b.rng, deleteBucketCommand(bucket), releaseCommand(&record.ReleaseHold{Hold: idOf("hold")})))
+		if after := b.bucketInfo(bucket); after.Redundancy != before.Redundancy || after.Code != before.Code {
+			b.wasReset[bucket] = true
+		}
 	case n < 88:
 		b.changeStripes()
+	case n < 90 && b.Level() >= 10:
+		b.try(setRedundancyCommand(b.cluster().SettingsVersion, &pb.ClusterSetRequest{Redundancy: 2 + b.rng.Uint32N(3)}))
 	default:
 		b.lead()
 	}
@@ -138,7 +155,7 @@ func (b *convertingBed) anyPage() (blocks *pb.Blocks, claims []*pb.Claim) {
 }
 
 func (b *convertingBed) changeBucket(bucket string) {
-	copies, code := state.SplitRedundancy(seeded.Pick[uint32](b.rng, 0, 0, 1, 4, 2<<8|1, 2<<8|1, 2<<8|2, 2<<8|3))
+	copies, code := state.SplitRedundancy(seeded.Pick(b.rng, b.redundancies...))
 	b.mustApply(&record.Command{Body: &record.Command_PutBucket{PutBucket: &record.PutBucket{
 		Bucket: bucket, Redundancy: copies, Code: uint32(code), Convert: true, TrashKeepMs: seeded.Pick[uint64](b.rng, 0, 1000), IfVersion: b.bucketInfo(bucket).GetVersion(),
 	}}})
@@ -224,6 +241,12 @@ func (b *convertingBed) lead() {
 	if c := b.unreferenceNext(3); c != nil {
 		b.try(c)
 	}
+	if running := b.listConverting(); slices.Contains(running, "") {
+		b.try(convertStepCommand("", seeded.Pick[uint32](b.rng, 1, state.MaxBatch)))
+		if len(b.listConverting()) > len(running) {
+			b.events["bucket found"]++
+		}
+	}
 }
 
 // readOwners returns the rows by their keys.
@@ -253,8 +276,8 @@ func (b *convertingBed) readOwners() map[string]owner {
 }
 
 // survivedLosses returns how many nodes may be lost.
-func survivedLosses(redundancy uint32) int {
-	copies, code := state.SplitRedundancy(cmp.Or(redundancy, 3))
+func (b *convertingBed) survivedLosses(redundancy uint32) int {
+	copies, code := state.SplitRedundancy(cmp.Or(redundancy, b.cluster().Settings.Redundancy))
 	return max(int(copies)-1, code.Parity())
 }
 
@@ -274,10 +297,16 @@ func (b *convertingBed) takeStep(bucket string) {
 			continue
 		}
 		isLocked := now.Lock.GetLegalHold()
-		if now.bucket != bucket || isLocked && survivedLosses(now.Redundancy) < survivedLosses(from) {
+		staysReplicated := max(from, now.Redundancy) <= protocol.MaxRedundancy
+		gain := b.survivedLosses(now.Redundancy) - b.survivedLosses(from)
+		weakensLocked, addsNoCopy := isLocked && gain < 0, staysReplicated && gain <= 0
+		if now.bucket != bucket || weakensLocked || addsNoCopy {
 			b.tb.Fatalf("entry %d: a step in bucket %s has converted %q from %d: %v", b.index, bucket, key, from, now)
 		}
 		b.events[fmt.Sprintf("converted in %c", now.table)]++
+		if staysReplicated {
+			b.events["more copies"]++
+		}
 		if isLocked {
 			b.events["converted with a lock"]++
 		}
@@ -288,17 +317,22 @@ func (b *convertingBed) takeStep(bucket string) {
 }
 
 func (b *convertingBed) checkNoneLeft() {
-	running, err := state.Conversions(b.table, len(b.buckets))
-	b.require(err)
-	owners := b.readOwners()
+	running, owners := b.listConverting(), b.readOwners()
 	for _, key := range slices.Sorted(maps.Keys(owners)) {
 		o := owners[key]
 		b.wasLocked[o.ContentType] = b.wasLocked[o.ContentType] || o.Lock.GetLegalHold()
 		row, err := state.BucketRow(b.table, o.bucket)
 		b.require(err)
 		_, code := state.SplitRedundancy(o.Redundancy)
+		lacksCopies := b.Level() >= 10 && code == 0 && row.Code == 0 && b.survivedLosses(o.Redundancy) < b.survivedLosses(row.Redundancy)
+		// The deletion of a bucket may reset its redundancy, and leaves what it had as it is.
+		isOfDeleted := o.table != state.TableObjects && b.wasReset[o.bucket]
 		switch {
-		case uint32(code) == row.Code || slices.ContainsFunc(running, func(c state.Converting) bool { return c.Bucket == o.bucket }):
+		case slices.Contains(running, o.bucket):
+		case lacksCopies && !isOfDeleted && !slices.Contains(running, ""):
+			b.tb.Fatalf("entry %d: no conversion runs, and %q asks for %d copies in a bucket with %d", b.index, key, o.Redundancy, row.Redundancy)
+		case uint32(code) == row.Code:
+		case b.wasReset[o.bucket]:
 		case b.wasLocked[o.ContentType]:
 			b.events["left with a lock"]++
 		default:

@@ -188,16 +188,19 @@ func currentCodes(r Reader, cluster *record.Cluster) ([]*pb.CodeUse, error) {
 	return slices.DeleteFunc(slices.Clone(cluster.Codes), func(use *pb.CodeUse) bool { return !found[use.Code] && use.Stripes == 0 }), err
 }
 
-// Converting describes a bucket whose existing objects are being converted to or from erasure coding.
+// Converting describes a bucket whose existing objects are being converted to its redundancy.
 type Converting struct {
+	// Bucket is empty for the search for buckets that need a conversion (stripe_convertsearch.go).
 	Bucket string
 	// Code is the target erasure code, or 0 for a conversion to replication.
 	Code protocol.Code
+	// Copies is the bucket's replication factor; 0 means the cluster's.
+	Copies uint32
 	// Converted counts the objects so far, and Objects all that the bucket has, with old versions and the trash.
 	Converted, Objects uint64
 }
 
-// Conversions returns up to limit running conversions to or from erasure coding, sorted by bucket.
+// Conversions returns up to limit running conversions, sorted by bucket.
 func Conversions(r Reader, limit int) (list []Converting, err error) {
 	err = scanRows(r, []byte{tableConversions}, func(key []byte, c *record.Conversion) bool {
 		list = append(list, Converting{Bucket: string(key[1:]), Converted: c.Converted})
@@ -208,7 +211,8 @@ func Conversions(r Reader, limit int) (list []Converting, err error) {
 		row, failed := BucketRow(r, c.Bucket)
 		used, alsoFailed := readUsage(r, c.Bucket)
 		if err = cmp.Or(failed, alsoFailed); err == nil {
-			c.Code, c.Objects = protocol.Code(row.Code), used.toPB(c.Bucket, row).GetTotal().GetObjects()
+			c.Code, c.Copies = protocol.Code(row.Code), row.Redundancy
+			c.Objects = used.toPB(c.Bucket, row).GetTotal().GetObjects()
 		}
 	}
 	return list, err

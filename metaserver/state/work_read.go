@@ -58,8 +58,8 @@ const (
 
 	classEnd uint32 = 13
 
-	// PausedConvert is a bit in the mask of paused work classes that stops converting buckets to or from erasure
-	// coding. It needs feature level 4.
+	// PausedConvert is a bit in the mask of paused work classes that stops the conversion of buckets
+	// (stripe_convert.go). It needs feature level 4.
 	PausedConvert uint32 = 13
 )
 

@@ -122,6 +122,7 @@ func (a *applier) putSettings(q *record.PutSettings) *record.Result {
 	if wider || gainsTargets {
 		a.startSweep(SweepLayout, 0)
 	}
+	a.searchAfterChange(before)
 	if recounted {
 		a.startReindex(before)
 	}

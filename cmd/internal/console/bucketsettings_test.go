@@ -119,6 +119,7 @@ func testPlainSettings(s settingsSite) {
 		{"versioning", "suspended", "Suspended"},
 		{"trash", " 7d ", "Keeps 7d"},
 		{"snapshots", "daily=7", "every=1d,daily=7"},
+		{"copies", "4", "The existing objects get 4 copies in the background"},
 		{"copies", "5", "5 copies need 5 blockservers"},
 		{"quota", "10B", "50% of 10 B"},
 		{"quota-objects", "1", "has reached its quota"},

@@ -6,6 +6,7 @@ package told
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -27,7 +28,10 @@ func (n Name) isPrefixOf(object Name) bool {
 
 // content is what an object or upload consists of. asks is its replication factor; 0 means the cluster's default.
 type content struct {
-	asks   uint32
+	asks uint32
+	// mayAsk has other replication factors that a conversion may have given it, and that may be lower at another
+	// factor of the cluster.
+	mayAsk []uint32
 	hashes []byte
 	sizes  []uint32
 	// unknown is true if some of it was copied from an object that no client knows.
@@ -36,6 +40,26 @@ type content struct {
 
 func (c *content) add(b *pb.Blocks) {
 	c.hashes, c.sizes = append(c.hashes, b.GetHashes()...), append(c.sizes, b.GetPlainSizes()...)
+}
+
+// noteConversion records that the content may have been converted to what its bucket asks for.
+func (c *content) noteConversion(asks uint32) {
+	followsCluster := asks == 0 || c.asks == 0 || slices.Contains(c.mayAsk, 0)
+	switch {
+	case asks > protocol.MaxRedundancy:
+		c.asks = asks
+	case followsCluster && asks != 1 && !slices.Contains(c.mayAsk, asks):
+		c.mayAsk = append(c.mayAsk, asks)
+	}
+}
+
+// leastCopies returns the lowest replication factor that the content may have. clusters is the cluster's default.
+func (c *content) leastCopies(clusters uint32) uint32 {
+	least := cmp.Or(c.asks, clusters)
+	for _, asks := range c.mayAsk {
+		least = min(least, cmp.Or(asks, clusters))
+	}
+	return least
 }
 
 // upload is the bucket that an upload was made for, and the content that it has so far.
@@ -73,10 +97,10 @@ func (o *Objects) NoteResult(cmd *record.Command, r *record.Result, there func(N
 	switch b := cmd.Body.(type) {
 	case *record.Command_PutBucket:
 		o.asks[b.PutBucket.Bucket] = cmp.Or(b.PutBucket.Code, b.PutBucket.Redundancy)
-	case *record.Command_ConvertStep: // The step does not say which objects have got the code.
+	case *record.Command_ConvertStep: // The step does not say which objects it has converted.
 		for name, at := range o.objects {
-			if code := o.asks[name.Bucket]; name.Bucket == b.ConvertStep.Bucket && code > protocol.MaxRedundancy && at.content != nil {
-				at.content.asks = code
+			if name.Bucket == b.ConvertStep.Bucket && at.content != nil {
+				at.content.noteConversion(o.asks[name.Bucket])
 			}
 		}
 	case *record.Command_CreateUpload:
@@ -160,7 +184,7 @@ func (o *Objects) Version(n Name) protocol.Version { return o.objects[n].version
 func (o *Objects) HighestRedundancy(h protocol.Hash, clusters uint32) (highest uint32) {
 	for _, at := range o.objects {
 		if at.content != nil && at.content.asks <= protocol.MaxRedundancy && at.content.hasHash(h) {
-			highest = max(highest, cmp.Or(at.content.asks, clusters))
+			highest = max(highest, at.content.leastCopies(clusters))
 		}
 	}
 	return highest

@@ -84,7 +84,7 @@ var (
 	})
 	Converting = define(Kind{
 		code: "converting", severity: note, topic: topicRedundancy,
-		cause:  "The objects of a bucket are being converted between copies and an erasure code.",
+		cause:  "The objects of a bucket are being converted between copies and an erasure code, or to a higher replication factor.",
 		remedy: "Nothing.",
 	})
 )

@@ -1,6 +1,7 @@
 package findings
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -136,13 +137,15 @@ func (j *judge) judgeCodes() {
 	}
 }
 
-// MaxConverting bounds how many buckets are reported as being converted between replication and erasure coding.
+// MaxConverting bounds how many buckets are reported as being converted.
 const MaxConverting = 5
 
-// Converting is a bucket whose objects are being converted to its erasure code, or to replication if Code is 0.
+// Converting is a bucket whose objects are being converted to its erasure code, or to replication if Code is 0. Copies
+// is 0 for the cluster's replication factor. Bucket is empty while the leader searches for buckets to convert.
 type Converting struct {
 	Bucket             string
 	Code               protocol.Code
+	Copies             uint32
 	Converted, Objects uint64
 }
 
@@ -152,7 +155,11 @@ func (j *judge) noteConversions() {
 		next = resume("conversions are paused; resume them", "convert")
 	}
 	for _, c := range j.Converting {
-		target := "copies"
+		if c.Bucket == "" {
+			j.add(advice.Converting, "", next, "the buckets are being checked for objects with fewer copies than their bucket asks for")
+			continue
+		}
+		target := fmt.Sprint("the replication factor ", cmp.Or(c.Copies, j.Status.GetRedundancy()))
 		if c.Code != 0 {
 			target = "the code " + c.Code.String()
 		}

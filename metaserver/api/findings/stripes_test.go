@@ -34,8 +34,14 @@ func TestStripes(t *testing.T) {
 			f.Nodes[0].Node.RefusedZone = new("b")
 		}, code: "zone-refused", what: `node 1 has started with the zone "b"`, next: `--zone 1=b`},
 		{name: "a conversion", zones: "aabbcc", spoil: func(f *Facts) {
-			f.Converting = []Converting{{"photos", code, 2, 7}}
+			f.Converting = []Converting{{"photos", code, 0, 2, 7}}
 		}, code: "converting", what: "bucket photos are being converted to the code 4+2: 2 of 7"},
+		{name: "a higher replication factor", zones: "aabbcc", spoil: func(f *Facts) {
+			f.Converting = []Converting{{"ledger", 0, 5, 2, 7}}
+		}, code: "converting", what: "bucket ledger are being converted to the replication factor 5: 2 of 7"},
+		{name: "a search for buckets to convert", zones: "aabbcc", spoil: func(f *Facts) {
+			f.Converting = []Converting{{}}
+		}, code: "converting", what: "the buckets are being checked"},
 		{name: "some born stripes", zones: "aabbcc", spoil: func(f *Facts) { f.Status.Counters.BornStripes = state.MaxBornStripes - 1 }},
 		{"too many born stripes", "aabbcc", func(f *Facts) {
 			f.Status.Counters.BornStripes = state.MaxBornStripes

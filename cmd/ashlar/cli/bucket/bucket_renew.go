@@ -23,9 +23,9 @@ func bucketRenewCommand(a *app.App) *cobra.Command {
 			"The old version counts as overwritten. If the bucket has a trash, the old version goes there, and\n" +
 			"its blocks keep their copies until it leaves the trash. With versioning, it stays as a noncurrent\n" +
 			"version. renew skips objects that are overwritten while it runs.\n\n" +
-			"An erasure code needs no renew: the cluster converts the existing objects by itself.\n\n" +
+			"A higher factor or an erasure code needs no renew: the cluster converts the existing objects by itself.\n\n" +
 			"You can stop renew at any time and run it again: it continues with the objects that are left.",
-		Example: "  ashlar bucket set ledger --copies 5\n  ashlar bucket renew ledger/",
+		Example: "  ashlar bucket set cache --copies 1\n  ashlar bucket renew cache/",
 		Args:    cobra.ExactArgs(1),
 		RunE: cmdutil.On(a, location.ParsePrefix, func(ctx context.Context, c *client.Client, o location.Object) error {
 			return renewObjects(ctx, a, c, o)

@@ -61,10 +61,10 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 		Long: "set changes the settings that you give and keeps the others.\n\n" +
 			"--trash sets how long the bucket keeps objects that are deleted or overwritten from now on.\n" +
 			"Objects that are already in the trash keep their date; `ashlar trash empty` deletes them earlier.\n\n" +
-			"--copies applies to objects that are stored from now on: each of their blocks gets that many\n" +
-			"copies, on different blockservers. Existing objects keep their replication factor until you run\n" +
-			"`ashlar bucket renew`. A block that several objects share gets the highest number that any of them\n" +
-			"asks for.\n\n" +
+			"--copies gives each block that many copies, on different blockservers. Existing objects with fewer\n" +
+			"copies get more in the background; `ashlar status` shows the progress. Those with more keep them until\n" +
+			"you run `ashlar bucket renew`. A block that several objects share gets the highest number that any of\n" +
+			"them asks for.\n\n" +
 			"--code 6+3 stores stripes of 6 data shards and 3 parity shards: 1.5 times their size, and any 3 nodes may\n" +
 			"be lost. Without --code-writes, blocks are written as copies, and erasure coded after the time of\n" +
 			"`ashlar gc set --code-after`. auto chooses the cheapest erasure code that is as safe as the copies.\n" +
@@ -111,12 +111,16 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 				wasAbsent, question := report.CheckAbsent(cmd.Context(), c, cmdutil.BucketArgument(args))
 				replaced := apply.ReadReplaced(cmd.Context(), c, cmdutil.BucketArgument(args), change)
+				moreCopies := report.DescribeMoreCopies(cmd.Context(), c, cmdutil.BucketArgument(args), change)
 				b, err := c.SetBucket(cmd.Context(), cmdutil.BucketArgument(args), change, conditions...)
 				if err != nil {
 					return err
 				}
 				for _, list := range replaced {
 					cmdutil.NoteDropped(a, list.Noun, list.Before, list.After)
+				}
+				if moreCopies != "" {
+					defer a.Screen.Notef("%s", moreCopies)
 				}
 				if wasAbsent {
 					defer a.Screen.Notef("ashlar: warning: there was no bucket %s, so these settings are for a new bucket%s", b.Name, question)

@@ -24,7 +24,7 @@ func ResyncCommand(a *app.App) *cobra.Command {
 			"deleted blocks) and scrub. Erasure coding adds code (begins stripes), seal (completes them), rebuild\n" +
 			"(reconstructs lost shards) and recode (replaces stripes). If work fails, the cluster retries it with\n" +
 			"backoff. resync shows why it has failed, and can start the next attempt at once. pause and resume also\n" +
-			"take convert, which gives existing objects their bucket's code.",
+			"take convert, which gives existing objects their bucket's code or its higher replication factor.",
 	}
 	cmd.AddCommand(resyncListCommand(a), resyncRetryCommand(a), resyncPauseCommand(a, "pause", "Pause a class of work; redundancy by default"),
 		resyncPauseCommand(a, "resume", "Continue a class of work; redundancy by default"))

@@ -24,7 +24,7 @@ var All = []Setting{
 	},
 	{
 		Name: "copies", Label: "the replication factor",
-		Help: fmt.Sprintf("replication factor of new objects: a `number` of copies from 1 to %d, or default for that of the cluster", protocol.MaxRedundancy),
+		Help: fmt.Sprintf("replication factor: a `number` of copies from 1 to %d, or default for that of the cluster", protocol.MaxRedundancy),
 		value: valueOf(parseCopies, CopiesText,
 			func(b client.Bucket) int { return b.Redundancy },
 			func(c *client.BucketChange, v int) { c.Redundancy = &v }),
