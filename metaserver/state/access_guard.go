@@ -36,7 +36,7 @@ func (a *applier) guardAccessCheck(c *record.Command) error {
 				protocol.Quote(checked.Name), checked.Bucket)
 		}
 	}
-	if q := c.GetUndelete(); q != nil && c.Access.Trashed != nil {
+	if q := c.GetUndelete(); q != nil && c.Access.Trashed != nil && a.level() >= 10 {
 		if trashed, _ := a.describeTrashed(q); trashed != VersionFromPB(c.Access.Trashed) {
 			return protocol.Errorf(protocol.Busy, "the trash of bucket %s changed while the request was in flight; send it again", q.Bucket)
 		}

@@ -85,6 +85,19 @@ func TestLevel2KnowsNoPolicies(t *testing.T) {
 	}
 }
 
+// Release 0.9 does not know which object was authorized, so its replicas apply such an undelete.
+func TestUndeleteOfAnotherObjectIsBusyFromLevel10(t *testing.T) {
+	for level, want := range map[uint32]protocol.Kind{9: protocol.NotFound, 10: protocol.Busy} {
+		m := newMachine(t)
+		m.bootstrapAt(level, 0)
+		b := bucketTest{m}
+		b.store(emptyObject("docs", "b"))
+		undelete := b.checkedNow(&record.Command{Body: &record.Command_Undelete{Undelete: &pb.UndeleteRequest{Bucket: "docs", Name: "a"}}})
+		undelete.Access.Trashed = state.VersionToPB(b.Version())
+		b.refuses(want, undelete)
+	}
+}
+
 // accessVerbs are `policy`, which gives the bucket one, and `allowed-delete NAME at=VERSION`. That delete was allowed
 // at a version by the rules of its bucket and the tags of its object.
 func (s *scenario) accessVerbs() map[string]func(*arguments) *record.Command {
