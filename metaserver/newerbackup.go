@@ -74,7 +74,7 @@ func askNewestBackups(
 	return newest, silent
 }
 
-// refuseNewerBackup fails if a blockserver has a backup that is newer than this metadata, or cannot tell. The backups of
+// refuseNewerBackup fails if a blockserver has a backup that is newer than this metadata, or does not respond. The backups of
 // a new generation would replace that one.
 func (s *Server) refuseNewerBackup(ctx context.Context) error {
 	newest, silent, err := s.FindNewestBackup(ctx, func(uint32, string) bool { return false })
@@ -87,7 +87,7 @@ func (s *Server) refuseNewerBackup(ctx context.Context) error {
 	if len(silent) > 0 {
 		return protocol.Errorf(protocol.PreconditionFailed,
 			"nothing was changed: %s did not respond, and may have a newer backup of the metadata, which new backups would replace. "+
-				"Start the nodes %v, and try again. If they cannot return, add --accept-loss",
+				"Start the nodes %v, and try again. Add --accept-loss only when this message names no node that can return",
 			text.Count(uint64(len(silent)), "blockserver"), silent)
 	}
 	return err

@@ -104,7 +104,7 @@ type Config struct {
 	// GuardGeneration calls start to begin a new recovery generation (epoch), unless another leader of this cluster is
 	// running and replace is false. It may be nil.
 	GuardGeneration func(ctx context.Context, replace bool, start func() error) error
-	// RefuseNewerBackup fails if a blockserver has a backup that is newer than the metadata, or cannot tell. It may be nil.
+	// RefuseNewerBackup fails if a blockserver has a backup that is newer than the metadata, or does not respond. It may be nil.
 	RefuseNewerBackup func(context.Context) error
 	// Backup writes a backup to w. Only the leader can.
 	Backup func(ctx context.Context, w io.Writer) error

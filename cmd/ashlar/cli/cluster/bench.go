@@ -61,6 +61,11 @@ func BenchCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if o.S3.URL == "" && !o.Spawn {
+				if _, err := a.Trust(); err != nil {
+					return err
+				}
+			}
 			o.Endpoints, o.TLS = a.Endpoints, a.TLS
 			if o.S3.URL == "" {
 				o.Key, err = a.Key()

@@ -106,7 +106,7 @@ func countDistinctNodes(sources []inventory.Source) (count int) {
 // OpenSources opens the folders and the servers. The caller closes them.
 func (r *Config) OpenSources(ctx context.Context, a *app.App, keys atrest.Keys) ([]inventory.Source, error) {
 	certificate, err := a.Trust()
-	if err != nil {
+	if err != nil && len(r.Servers) > 0 {
 		return nil, err
 	}
 	folders, absent := disks.FindBlockFolders(r.Folders)
