@@ -12,7 +12,6 @@ import (
 	"github.com/ashlar/ashlar/integration/inorder"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -31,13 +30,14 @@ func (w *world) setBucket(c *client.Client, change client.BucketChange) client.B
 
 // pauseConversions keeps the cluster from giving existing objects more copies by itself.
 func (w *world) pauseConversions() (resume func()) {
+	const conversions = 1 << 13 // See pb.WorkSettings.
 	set := func(q *pb.WorkSetRequest) {
 		if _, err := admin.New(w.c).SetWork(w.t.Context(), q); err != nil {
 			w.t.Error(err)
 		}
 	}
-	set(&pb.WorkSetRequest{Pause: 1 << state.PausedConvert})
-	return func() { set(&pb.WorkSetRequest{Resume: 1 << state.PausedConvert}) }
+	set(&pb.WorkSetRequest{Pause: conversions})
+	return func() { set(&pb.WorkSetRequest{Resume: conversions}) }
 }
 
 // countCopies returns the number of copies of each block of content, which was cut into
