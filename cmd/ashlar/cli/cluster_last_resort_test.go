@@ -12,7 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/integration/servers"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
@@ -90,7 +90,7 @@ func TestLockedBlocksOutliveOperators(t *testing.T) {
 		s, err := c.Status(t.Context())
 		return err == nil && s.GetUnreadableBlocks() == lost.GetBlocks() && !s.GetAtRiskAtMost()
 	})
-	direct := rpc.NewClient(rpc.ClientConfig{Cluster: c.Cluster(), Timeout: cmdutil.BlockserverTimeout})
+	direct := rpc.NewClient(rpc.ClientConfig{Cluster: c.Cluster(), Timeout: app.BlockserverTimeout})
 	defer direct.Close()
 	forget := &pb.ForgetDiskRequest{Disk: lost.GetDisk(), AcceptLoss: true}
 	if err := direct.Call(t.Context(), node.Addr(), protocol.PathDiskForget, forget, &pb.ForgetDiskAnswer{}); protocol.KindOf(err) != protocol.Locked {

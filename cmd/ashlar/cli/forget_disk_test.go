@@ -12,7 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/integration/servers"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
@@ -54,7 +54,7 @@ func TestForgetDiskWithLastCopies(t *testing.T) {
 	}
 	node = servers.StartBlock(t, meta, store.Dir{Path: first}, store.Dir{Path: second})
 
-	direct := rpc.NewClient(rpc.ClientConfig{Cluster: c.Cluster(), Timeout: cmdutil.BlockserverTimeout})
+	direct := rpc.NewClient(rpc.ClientConfig{Cluster: c.Cluster(), Timeout: app.BlockserverTimeout})
 	defer direct.Close()
 	forget := func(acceptLoss bool) error {
 		return direct.Call(t.Context(), node.Addr(), protocol.PathDiskForget, &pb.ForgetDiskRequest{Disk: lost.GetDisk(), AcceptLoss: acceptLoss}, &pb.ForgetDiskAnswer{})

@@ -162,7 +162,7 @@ func withDiskClient(ctx context.Context, a *app.App, fn func(context.Context, di
 		}
 		certificate.RevokeList(layout.GetRevoked())
 	}
-	nodes := rpc.NewClient(rpc.ClientConfig{Cluster: c.Cluster(), Timeout: cmdutil.BlockserverTimeout, Trust: certificate, Servers: trust.Block})
+	nodes := rpc.NewClient(rpc.ClientConfig{Cluster: c.Cluster(), Timeout: app.BlockserverTimeout, Trust: certificate, Servers: trust.Block})
 	defer nodes.Close()
 	return fn(ctx, diskClient{client: c, admin: admin.New(c), rpc: nodes})
 }

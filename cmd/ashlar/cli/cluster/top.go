@@ -15,13 +15,9 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/internal/logging/load"
-	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
-
-// pollTimeout is how long top and trace wait for the leader before they warn.
-const pollTimeout = 10 * time.Second
 
 var topTables = []string{"key", "user", "bucket", "address", "operation", "disk", "gateway"}
 
@@ -65,7 +61,7 @@ func TopCommand(a *app.App) *cobra.Command {
 				if once {
 					return show(cmd.Context())
 				}
-				return pollLeader(cmd.Context(), a, time.Second, show)
+				return a.PollLeader(cmd.Context(), time.Second, show)
 			})
 		},
 	}
@@ -74,26 +70,6 @@ func TopCommand(a *app.App) *cobra.Command {
 	cmd.Flags().IntVar(&limit, "limit", 5, "the number of `rows` in each table")
 	cmd.Flags().BoolVar(&once, "once", false, "print once and exit")
 	return cmd
-}
-
-// pollLeader calls poll until ctx is done. After a first success, it keeps retrying during an outage of the cluster.
-func pollLeader(ctx context.Context, a *app.App, every time.Duration, poll func(context.Context) error) error {
-	for isFirst, hasWarned := true, false; ; isFirst = false {
-		timed, cancel := context.WithTimeout(ctx, pollTimeout)
-		err := poll(timed)
-		cancel()
-		isOutage := slices.Contains([]protocol.Kind{protocol.Unavailable, protocol.NotLeader, protocol.Busy, protocol.Canceled}, protocol.KindOf(err))
-		switch {
-		case err == nil || ctx.Err() != nil:
-		case isFirst || !isOutage:
-			return err
-		case !hasWarned:
-			a.Screen.Notef("ashlar: warning: the leader does not respond; retrying: %s", err)
-		}
-		if hasWarned = err != nil; !sleep.For(ctx, every) {
-			return nil
-		}
-	}
 }
 
 // printEscapedJSON prints one line of JSON. Printf also escapes the control characters that JSON allows, such as U+009B.

@@ -62,7 +62,7 @@ func TraceCommand(a *app.App) *cobra.Command {
 					rows: a.Screen.NewRows(0, 0, len("0.25ms"), len("1023 KiB"), 0, 0, len("ListObjectsV2")),
 				}
 				defer t.end(ctx)
-				return pollLeader(ctx, a, load.TraceEvery, t.poll)
+				return a.PollLeader(ctx, load.TraceEvery, t.poll)
 			})
 		},
 	}

@@ -2,7 +2,6 @@ package cmdutil
 
 import (
 	"context"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -13,22 +12,12 @@ import (
 
 // WithAdmin opens an operator's client, runs fn with it and closes it.
 func WithAdmin(ctx context.Context, a *app.App, fn func(context.Context, *admin.Client) error) error {
-	c, err := a.OpenClient(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	return fn(ctx, admin.New(c))
+	return a.WithClient(ctx, func(c *client.Client) error { return fn(ctx, admin.New(c)) })
 }
 
 // WithClient opens a client, runs fn with it and closes it.
 func WithClient(cmd *cobra.Command, a *app.App, fn func(*client.Client) error) error {
-	c, err := a.OpenClient(cmd.Context())
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	return fn(c)
+	return a.WithClient(cmd.Context(), fn)
 }
 
 // On returns the RunE of a command that only parses its one argument, and then calls run with a client.
@@ -55,6 +44,3 @@ func CallAdmin[T any](ctx context.Context, a *app.App, ask func(*admin.Client) (
 	})
 	return result, err
 }
-
-// BlockserverTimeout bounds one request to a blockserver.
-const BlockserverTimeout = 10 * time.Second

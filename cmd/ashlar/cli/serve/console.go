@@ -99,7 +99,7 @@ func (f *consoleFlags) run(ctx context.Context, a *app.App) error {
 		return err
 	}
 	nodes := rpc.NewClient(rpc.ClientConfig{
-		Cluster: cfg.Client.Cluster(), Timeout: cmdutil.BlockserverTimeout, Trust: certificate, Servers: trust.Block,
+		Cluster: cfg.Client.Cluster(), Timeout: app.BlockserverTimeout, Trust: certificate, Servers: trust.Block,
 	})
 	defer nodes.Close()
 	cfg.Blockservers = nodes
