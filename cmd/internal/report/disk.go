@@ -80,3 +80,13 @@ func DisksOf(node uint32, s *pb.BlockserverStatus) []Disk {
 	}
 	return out
 }
+
+// FoldersOf returns the folders of the disks, as far as they are known.
+func FoldersOf(disks []Disk) (folders []string) {
+	for _, d := range disks {
+		if d.Path != "" {
+			folders = append(folders, d.Path)
+		}
+	}
+	return folders
+}

@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/recovery/backup"
 	"github.com/ashlar/ashlar/cmd/internal/recovery/encryptcluster"
-	"github.com/ashlar/ashlar/cmd/internal/report"
+	"github.com/ashlar/ashlar/cmd/internal/server/fleet"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -30,21 +30,21 @@ func clusterEncryptCommand(a *app.App) *cobra.Command {
 			"disk that has become free, add it as a new one, and run encrypt again.",
 		Example: "  ashlar server /srv/old1 /srv/old2 /srv/new1 /srv/new2 --root-key-file /etc/ashlar/root.key\n  ashlar cluster encrypt",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return withDiskClient(cmd.Context(), a, func(ctx context.Context, d diskClient) error {
+			return fleet.WithClient(cmd.Context(), a, func(ctx context.Context, d fleet.Client) error {
 				leftovers, err := encryptcluster.Run(ctx, encryptcluster.Config{
-					Client: d.client, ListFolders: d.listFolders, Progress: func(line string) { a.Screen.Notef("%s", line) },
+					Client: d.Cluster, ListFolders: d.ListFolders, Progress: func(line string) { a.Screen.Notef("%s", line) },
 					Apply: func(ctx context.Context, plan *pb.LayoutPlanAnswer, reason string) (*pb.LayoutApplyAnswer, error) {
-						c := admin.New(d.client)
-						noteRedundancy := watchRedundancy(ctx, a, c)
+						c := admin.New(d.Cluster)
+						noteRedundancy := fleet.WatchRedundancy(ctx, a, c)
 						defer noteRedundancy()
-						return applyOrSwap(ctx, a, c, plan, reason)
+						return fleet.ApplyOrSwap(ctx, a, c, plan, reason)
 					},
 				})
 				if ctx.Err() != nil {
 					a.Screen.Notef("drains that have begun continue; `ashlar cluster encrypt` goes on from there")
 				}
 				if ctx.Err() == nil && (err == nil || len(leftovers) > 0) {
-					if failed := backup.AwaitAfterChange(ctx, d.client, a.Screen.Notef); failed != nil {
+					if failed := backup.AwaitAfterChange(ctx, d.Cluster, a.Screen.Notef); failed != nil {
 						for _, l := range leftovers { // a later run cannot name all of them
 							a.Screen.Notef("an unencrypted server has left; erase its disks after a backup has succeeded: %s %s",
 								l.Address, text.SafeName(strings.Join(l.Folders, " ")))
@@ -59,16 +59,6 @@ func clusterEncryptCommand(a *app.App) *cobra.Command {
 			})
 		},
 	}
-}
-
-func (d diskClient) listFolders(ctx context.Context, n *pb.BlockNode) (paths []string, err error) {
-	disks, err := report.ReadDisks(ctx, d.rpc, n)
-	for _, disk := range disks {
-		if disk.Path != "" {
-			paths = append(paths, disk.Path)
-		}
-	}
-	return paths, err
 }
 
 func printConversion(a *app.App, leftovers []encryptcluster.Leftover, isRequired bool) error {

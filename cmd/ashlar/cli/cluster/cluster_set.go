@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -13,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/config"
 	"github.com/ashlar/ashlar/cmd/internal/report"
+	"github.com/ashlar/ashlar/cmd/internal/server/fleet"
 	"github.com/ashlar/ashlar/cmd/internal/setup/apply"
 	"github.com/ashlar/ashlar/cmd/internal/setup/bucketsetting"
 	"github.com/ashlar/ashlar/protocol"
@@ -115,7 +115,7 @@ func printRedundancy(a *app.App, resp *pb.ClusterSetAnswer) error {
 	}
 	rows = append(rows, []string{"block size", bucketsetting.DefaultBlockSizeText(resp.GetDefaultBlockSize())})
 	err := a.Screen.PrintTable(rows)
-	noteLowerRedundancy(a, before, after)
+	fleet.NoteLowerRedundancy(a, before, after)
 	if resp.GetSweep() > 0 && before.GetRedundancy() != after.GetRedundancy() {
 		a.Screen.Notef("existing blocks gain or lose copies in the background; `ashlar job show sweep-%d` shows the progress", resp.GetSweep())
 	}
@@ -127,32 +127,4 @@ func numberOrAutoText(n uint32, auto bool) string {
 		return fmt.Sprintf("%d (automatic)", n)
 	}
 	return fmt.Sprint(n)
-}
-
-// noteLowerRedundancy warns that the replication factor or the write quorum has decreased.
-func noteLowerRedundancy(a *app.App, before, after *pb.RedundancySettings) {
-	switch was, is := before.GetRedundancy(), after.GetRedundancy(); {
-	case is == 1 && was > 1:
-		a.Screen.Notef("the replication factor fell from %d to 1: each block is kept on one disk only, and is lost with that disk", was)
-		return
-	case is < was:
-		a.Screen.Notef("the replication factor fell from %d to %d", was, is)
-	}
-	if after.GetQuorum() == 1 && before.GetQuorum() > 1 {
-		a.Screen.Notef("the write quorum fell from %d to 1: a write is acknowledged as soon as one disk has it", before.GetQuorum())
-	}
-}
-
-// watchRedundancy returns a function that prints a warning if an automatic replication factor or quorum has decreased
-// since this call. That function prints nothing if the settings cannot be read.
-func watchRedundancy(ctx context.Context, a *app.App, c *admin.Client) (note func()) {
-	before, err := c.SetRedundancy(ctx, &pb.ClusterSetRequest{})
-	return func() {
-		if err != nil {
-			return
-		}
-		if after, err := c.SetRedundancy(ctx, &pb.ClusterSetRequest{}); err == nil {
-			noteLowerRedundancy(a, before.GetAfter(), after.GetAfter())
-		}
-	}
 }

@@ -5,22 +5,19 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/cmd/internal/server/disks"
-	"github.com/ashlar/ashlar/internal/pacing/sleep"
+	"github.com/ashlar/ashlar/cmd/internal/server/fleet"
+	"github.com/ashlar/ashlar/internal/cluster/topology"
+	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
-	"github.com/ashlar/ashlar/protocol/rpc"
-	"github.com/ashlar/ashlar/protocol/trust"
 )
 
 // DiskCommand makes `ashlar disk`.
@@ -40,17 +37,17 @@ func diskListCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Example: "  ashlar disk list", Short: "List the disks of all blockservers that respond", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return withDiskClient(cmd.Context(), a, func(ctx context.Context, d diskClient) error {
-				nodes, err := d.admin.Nodes(ctx, false, false)
+			return fleet.WithClient(cmd.Context(), a, func(ctx context.Context, d fleet.Client) error {
+				nodes, err := d.ListNodes(ctx)
 				if err != nil {
 					return err
 				}
 				all, machines := []report.Disk{}, map[uint32]string{}
 				for _, n := range nodes {
-					machines[n.GetNode().GetNode()] = machineOf(n.GetNode())
-					some, err := report.ReadDisks(ctx, d.rpc, n.GetNode())
+					machines[n.GetNode()] = machineOf(n)
+					some, err := report.ReadDisks(ctx, d.Blockservers, n)
 					if err != nil {
-						a.Screen.Notef("the disks of node %d are missing from this list, because the request to it failed: %v", n.GetNode().GetNode(), err)
+						a.Screen.Notef("the disks of node %d are missing from this list, because the request to it failed: %v", n.GetNode(), err)
 						continue
 					}
 					all = append(all, some...)
@@ -100,18 +97,19 @@ func diskForgetCommand(a *app.App) *cobra.Command {
 			"--node. A new blockserver that waits at the same address then gets its place in the layout.",
 		Example: "  ashlar disk forget /srv/disk2\n  ashlar disk forget --node 4\n  ashlar disk forget 3 5ad1",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			show := nodePrinter{a}
 			isNumber := len(args) > 0 && strings.Trim(args[0], "0123456789") == "" && !disks.IsID(args[0])
 			switch hasNode := cmd.Flags().Changed("node"); {
 			case hasNode && len(args) == 0:
-				node, err := findNode(cmd.Context(), a, whole)
+				node, err := fleet.FindNode(cmd.Context(), a, whole)
 				if err != nil {
 					return err
 				}
-				return giveUpNode(cmd.Context(), a, node, loss)
+				return fleet.GiveUpNode(cmd.Context(), a, node, loss, show)
 			case hasNode || len(args) == 0 || isNumber && len(args) != 2:
 				return protocol.Errorf(protocol.InvalidArgument, "name the folders of disks, or only --node N, or a NODE and its DISK")
 			case !isNumber:
-				err := giveUpFolders(cmd.Context(), a, args, loss)
+				err := fleet.GiveUpFolders(cmd.Context(), a, args, loss, show)
 				if err != nil && namesMachine(args) {
 					return app.WithHint(err, "for a disk of another machine, write `ashlar disk forget NODE DISK`, with the number that `ashlar disk list` shows as NODE")
 				}
@@ -121,7 +119,13 @@ func diskForgetCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return withDiskClient(cmd.Context(), a, func(ctx context.Context, d diskClient) error { return d.forgetDisk(ctx, a, node, args[1], loss) })
+			return fleet.WithClient(cmd.Context(), a, func(ctx context.Context, d fleet.Client) error {
+				disk, err := d.ForgetDisk(ctx, node, args[1], loss)
+				if err != nil {
+					return err
+				}
+				return show.Forgotten(disk)
+			})
 		},
 	}
 	cmd.Flags().StringVar(&whole, "node", "", "`number`, address or machine of the disk's node, which leaves the cluster")
@@ -138,78 +142,15 @@ func namesMachine(args []string) bool {
 	return !strings.ContainsAny(machine, `/\`) && (hasFolder || len(args) == 2)
 }
 
-// diskClient queries blockservers directly, because only they know their disks.
-type diskClient struct {
-	client *client.Client
-	admin  *admin.Client
-	rpc    *rpc.Client
+// machineOf returns the host of a node. On loopback, the name of its machine says more.
+func machineOf(n *pb.BlockNode) string {
+	if hostport.IsLoopback(n.GetAddress()) && topology.MachineOf(n) != "" {
+		return topology.MachineOf(n)
+	}
+	return hostport.Host(n.GetAddress())
 }
 
-func withDiskClient(ctx context.Context, a *app.App, fn func(context.Context, diskClient) error) error {
-	c, err := a.OpenClient(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	certificate, err := a.Trust()
-	if err != nil {
-		return err
-	}
-	if certificate != nil { // the metaservers know which blockserver certificates to reject
-		var layout pb.Layout
-		if err := c.Ask(ctx, protocol.PathLayout, &pb.LayoutRequest{RevokedMark: new(uint64)}, &layout); err != nil {
-			return err
-		}
-		certificate.RevokeList(layout.GetRevoked())
-	}
-	nodes := rpc.NewClient(rpc.ClientConfig{Cluster: c.Cluster(), Timeout: app.BlockserverTimeout, Trust: certificate, Servers: trust.Block})
-	defer nodes.Close()
-	return fn(ctx, diskClient{client: c, admin: admin.New(c), rpc: nodes})
-}
-
-func (d diskClient) forgetDisk(ctx context.Context, a *app.App, number uint32, name string, loss bool) error {
-	n, err := d.findBlockNode(ctx, number)
-	if err != nil {
-		return err
-	}
-	var all []report.Disk
-	err = repeatWhileUnavailable(ctx, restartTimeout, func() (err error) {
-		all, err = report.ReadDisks(ctx, d.rpc, n)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	disk, err := pickDisk(all, name)
-	if err != nil {
-		return err
-	}
-	id, err := protocol.ParseID(disk.Disk)
-	if err != nil {
-		return err
-	}
-	if loss {
-		noteUnreachable(ctx, a, d.client)
-	}
-	mayBeDone := false
-	err = repeatWhileUnavailable(ctx, reopenTimeout, func() error {
-		err := d.rpc.Call(ctx, n.GetAddress(), protocol.PathDiskForget, &pb.ForgetDiskRequest{Disk: id[:], AcceptLoss: loss}, &pb.ForgetDiskAnswer{})
-		if mayBeDone && protocol.KindOf(err) == protocol.NotFound {
-			return nil
-		}
-		mayBeDone = mayBeDone || protocol.KindOf(err) == protocol.UnknownOutcome
-		return err
-	})
-	if err != nil {
-		if !loss {
-			noteUnreachable(ctx, a, d.client)
-		}
-		return err
-	}
-	return printForgotten(a, disk)
-}
-
-func printForgotten(a *app.App, disk report.Disk) error {
+func (a nodePrinter) Forgotten(disk report.Disk) error {
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(disk)
 	}
@@ -223,61 +164,4 @@ func printForgotten(a *app.App, disk report.Disk) error {
 	a.Screen.Notef("the old disk keeps its data and the node's certificate; erase or destroy it. If somebody else may have it unencrypted, " +
 		"run `ashlar certificate revoke` with the ashlar-tls.pem of another disk, and restart the blockserver with a new --token")
 	return nil
-}
-
-const (
-	// reopenTimeout bounds the wait for a blockserver that closes a failed disk, and registers again without it.
-	reopenTimeout = time.Minute
-	// restartTimeout bounds the wait for its port meanwhile. It is short, because the server may have stopped instead.
-	restartTimeout = 15 * time.Second
-	reopenPause    = 500 * time.Millisecond
-)
-
-// repeatWhileUnavailable outlasts the restart of a node, which also cuts the requests in progress.
-func repeatWhileUnavailable(ctx context.Context, timeout time.Duration, try func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	for {
-		err := try()
-		kind := protocol.KindOf(err)
-		mayPass := kind == protocol.Unavailable || kind == protocol.NotRegistered || kind == protocol.UnknownOutcome
-		if !mayPass || !sleep.For(ctx, reopenPause) {
-			return err
-		}
-	}
-}
-
-func (d diskClient) findBlockNode(ctx context.Context, number uint32) (*pb.BlockNode, error) {
-	nodes, err := d.admin.Nodes(ctx, false, false)
-	if err != nil {
-		return nil, err
-	}
-	for _, n := range nodes {
-		if n.GetNode().GetNode() == number {
-			return n.GetNode(), nil
-		}
-	}
-	return nil, protocol.Errorf(protocol.NotFound, "there is no node %d; `ashlar node list` shows all nodes", number)
-}
-
-// pickDisk finds the one disk whose id begins with name, or that has this folder.
-func pickDisk(all []report.Disk, name string) (found report.Disk, err error) {
-	count := 0
-	for _, d := range all {
-		hasID := name != "" && strings.HasPrefix(d.Disk, strings.ToLower(name))
-		if hasID || isFolderOf(name, d.Path) {
-			found = d
-			count++
-		}
-	}
-	switch {
-	case count == 0:
-		return found, protocol.Errorf(protocol.NotFound, "the node has no disk %s; `ashlar disk list` shows all disks", protocol.Quote(name))
-	case count > 1:
-		return found, protocol.Errorf(protocol.InvalidArgument, "%d disks of the node match %s; give the id, or more of its digits", count, protocol.Quote(name))
-	case found.State != "missing" && found.State != "failed":
-		return found, protocol.Errorf(protocol.PreconditionFailed,
-			"disk %s is not missing (%s): only a missing or failed disk can be forgotten; `ashlar node drain FOLDER` empties one that works", found.Disk, found.State)
-	}
-	return found, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/recovery/inventory"
+	"github.com/ashlar/ashlar/cmd/internal/server/fleet"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -54,7 +55,7 @@ func checkParityMayGo(cmd *cobra.Command, a *app.App) error {
 			return gaps.CheckParityMayGo(ctx, silent, len(status.GetCodes()) > 0)
 		})
 		if protocol.KindOf(err) == protocol.PreconditionFailed {
-			noteAtStake(ctx, a, c)
+			fleet.NoteAtStake(ctx, a, c)
 		}
 		if err != nil {
 			return fmt.Errorf("%w; `ashlar gc resume --without-salvage` skips this check", err)

@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/config"
 	"github.com/ashlar/ashlar/cmd/internal/report"
+	"github.com/ashlar/ashlar/cmd/internal/server/fleet"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -90,7 +91,7 @@ func layoutPlanCommand(a *app.App) *cobra.Command {
 			"It changes nothing. Without flags it shows how the nodes would be balanced again.",
 		Example: "  ashlar layout plan --add 5 --add 6\n  ashlar layout plan --drain 2 --weight 3=2048 --zone 4=rack2",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			list, err := ch.parseChanges(func(name string) (uint32, error) { return findNode(cmd.Context(), a, name) })
+			list, err := ch.parseChanges(func(name string) (uint32, error) { return fleet.FindNode(cmd.Context(), a, name) })
 			if err != nil {
 				return err
 			}
@@ -146,7 +147,7 @@ func layoutApplyCommand(a *app.App) *cobra.Command {
 			"and exits with 4. Make a new plan in that case.",
 		Example: "  ashlar layout apply --if-version 7 --add 5 --add 6 --reason \"rack 2\"",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			list, err := ch.parseChanges(func(name string) (uint32, error) { return findNode(cmd.Context(), a, name) })
+			list, err := ch.parseChanges(func(name string) (uint32, error) { return fleet.FindNode(cmd.Context(), a, name) })
 			if err != nil {
 				return err
 			}
@@ -163,7 +164,7 @@ func layoutApplyCommand(a *app.App) *cobra.Command {
 						"the layout is at version %d, not %d: it has changed since the plan. Nothing was done; run `ashlar layout plan` again",
 						plan.GetLayoutVersion(), at)
 				}
-				return applyLayout(ctx, a, c, plan, reason, acceptZoneLoss)
+				return fleet.ApplyLayout(ctx, a, c, plan, reason, acceptZoneLoss, nodePrinter{a})
 			})
 		},
 	}
@@ -172,42 +173,6 @@ func layoutApplyCommand(a *app.App) *cobra.Command {
 	cmd.Flags().BoolVar(&acceptZoneLoss, "accept-zone-loss", false, "change zones although objects then no longer survive the loss of one")
 	cmd.Flags().StringVar(&reason, "reason", "", "`text` that says why; `ashlar layout history` shows it")
 	return cmd
-}
-
-// changeLayout plans a change and applies it at once.
-func changeLayout(ctx context.Context, a *app.App, c *admin.Client, list []*pb.NodeChange, reason string) error {
-	plan, err := c.Plan(ctx, list)
-	if err != nil {
-		return err
-	}
-	return applyLayout(ctx, a, c, plan, reason, false)
-}
-
-func applyLayout(ctx context.Context, a *app.App, c *admin.Client, plan *pb.LayoutPlanAnswer, reason string, acceptZoneLoss bool) error {
-	noteRedundancy := watchRedundancy(ctx, a, c)
-	var resp *pb.LayoutApplyAnswer
-	var err error
-	if acceptZoneLoss {
-		resp, err = c.ApplyAcceptingZoneLoss(ctx, plan, reason)
-	} else {
-		resp, err = applyOrSwap(ctx, a, c, plan, reason)
-	}
-	if err != nil {
-		return err
-	}
-	defer noteRedundancy()
-	for _, risk := range plan.GetSpaceRisks() {
-		a.Screen.Notef("%s", risk)
-	}
-	if a.Screen.JSON {
-		return a.Screen.PrintJSON(map[string]any{"layout_version": resp.GetLayoutVersion(), "sweep": resp.GetSweep()})
-	}
-	a.Screen.Printf("layout version %d is in effect\n", resp.GetLayoutVersion())
-	if resp.GetSweep() > 0 {
-		a.Screen.Printf("about %d blocks move, %s; `ashlar job show sweep-%d` shows the progress\n",
-			plan.GetMovedBlocks(), text.Size(plan.GetMovedBytes()), resp.GetSweep())
-	}
-	return nil
 }
 
 func layoutHistoryCommand(a *app.App) *cobra.Command {
@@ -236,4 +201,16 @@ func layoutHistoryCommand(a *app.App) *cobra.Command {
 			})
 		},
 	}
+}
+
+func (a nodePrinter) Applied(plan *pb.LayoutPlanAnswer, resp *pb.LayoutApplyAnswer) error {
+	if a.Screen.JSON {
+		return a.Screen.PrintJSON(map[string]any{"layout_version": resp.GetLayoutVersion(), "sweep": resp.GetSweep()})
+	}
+	a.Screen.Printf("layout version %d is in effect\n", resp.GetLayoutVersion())
+	if resp.GetSweep() > 0 {
+		a.Screen.Printf("about %d blocks move, %s; `ashlar job show sweep-%d` shows the progress\n",
+			plan.GetMovedBlocks(), text.Size(plan.GetMovedBytes()), resp.GetSweep())
+	}
+	return nil
 }

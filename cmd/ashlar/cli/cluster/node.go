@@ -7,12 +7,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/report"
+	"github.com/ashlar/ashlar/cmd/internal/server/fleet"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // NodeCommand makes `ashlar node`.
@@ -31,10 +34,11 @@ func NodeCommand(a *app.App) *cobra.Command {
 	}
 	cmd.AddCommand(
 		nodeListCommand(a),
-		nodeVerbCommand(a, "show N", "Show one node", func(ctx context.Context, c *admin.Client, n uint32) error { return printNode(ctx, a, c, n) }),
+		nodeVerbCommand(a, "show N", "Show one node", func(ctx context.Context, c *client.Client, n uint32) error { return printNode(ctx, a, admin.New(c), n) }),
 		nodeDrainCommand(a),
-		acceptDisks(a, nodeVerbCommand(a, "cancel-drain N", "Undo a drain", func(ctx context.Context, c *admin.Client, n uint32) error {
-			return cancelDrain(ctx, a, c, n)
+		acceptDisks(a, nodeVerbCommand(a, "cancel-drain N", "Undo a drain", func(ctx context.Context, c *client.Client, n uint32) error {
+			change := []*pb.NodeChange{{Node: n, Kind: pb.NodeChange_CANCEL_DRAIN}}
+			return fleet.ChangeLayout(ctx, a, admin.New(c), change, fmt.Sprintf("the drain of node %d was canceled", n), nodePrinter{a})
 		}), cancelDiskDrain),
 		nodeMaintenanceCommand(a), nodeRemoveCommand(a), nodeMayStopCommand(a), nodeSettingsCommand(a),
 	)
@@ -57,9 +61,9 @@ func nodeListCommand(a *app.App) *cobra.Command {
 				if stale && !a.Screen.JSON {
 					a.Screen.Notef("any metaserver may have responded; the columns ANSWERS, USED and FREE are accurate only if it is the leader")
 				}
-				nodes, folders := report.NodesOf(list), nodeFolders{}
+				nodes, folders := report.NodesOf(list), fleet.Folders{}
 				if !stale && !a.Screen.JSON {
-					folders.complete(ctx, a, nodes...)
+					folders.Complete(ctx, a, nodes...)
 				}
 				return printNodes(a, nodes, folders)
 			})
@@ -70,7 +74,7 @@ func nodeListCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-func printNodes(a *app.App, nodes []report.Node, folders nodeFolders) error {
+func printNodes(a *app.App, nodes []report.Node, folders fleet.Folders) error {
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(nodes)
 	}
@@ -79,7 +83,7 @@ func printNodes(a *app.App, nodes []report.Node, folders nodeFolders) error {
 		rows = append(rows, []string{
 			fmt.Sprint(n.Node), n.Address, cmdutil.TextOrDash(n.Zone), n.StateText(),
 			respondsText(n.Answers, n.SilentSinceUnixMs), fmt.Sprint(n.Copies), text.Size(n.CommittedBytes),
-			text.Size(n.UsedBytes), text.Size(n.FreeBytes), text.Size(n.CapacityBytes), folders.summarize(n.Node), cmdutil.TextOrDash(n.WaitsFor),
+			text.Size(n.UsedBytes), text.Size(n.FreeBytes), text.Size(n.CapacityBytes), folders.Summarize(n.Node), cmdutil.TextOrDash(n.WaitsFor),
 		})
 	}
 	return a.Screen.PrintTable(addMachineColumn(rows, nodes))
@@ -122,7 +126,7 @@ func printNode(ctx context.Context, a *app.App, c *admin.Client, node uint32) er
 		{"owes", fmt.Sprintf("%d deletes to acknowledge", n.OwedDeletes)},
 		{"critical", fmt.Sprintf("%d blocks would keep too few copies without it", n.CriticalBlocks)},
 	}
-	for _, folder := range (nodeFolders{}).complete(ctx, a, n)[n.Node] {
+	for _, folder := range (fleet.Folders{}).Complete(ctx, a, n)[n.Node] {
 		rows = append(rows, []string{"folder", text.SafeName(folder)})
 	}
 	if n.LeftBlocks > 0 {
@@ -132,15 +136,15 @@ func printNode(ctx context.Context, a *app.App, c *admin.Client, node uint32) er
 }
 
 // nodeVerbCommand makes a command that takes one node.
-func nodeVerbCommand(a *app.App, use, short string, fn func(context.Context, *admin.Client, uint32) error) *cobra.Command {
+func nodeVerbCommand(a *app.App, use, short string, fn func(context.Context, *client.Client, uint32) error) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			node, err := findNode(cmd.Context(), a, args[0])
+			node, err := fleet.FindNode(cmd.Context(), a, args[0])
 			if err != nil {
 				return err
 			}
-			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error { return fn(ctx, c, node) })
+			return cmdutil.WithClient(cmd, a, func(c *client.Client) error { return fn(cmd.Context(), c, node) })
 		},
 	}
 }
@@ -169,3 +173,6 @@ func respondsText(does bool, silentSinceUnixMs int64) string {
 	}
 	return "no" + report.SinceText(silentSinceUnixMs)
 }
+
+// nodePrinter is the fleet.Printer of all commands.
+type nodePrinter struct{ *app.App }

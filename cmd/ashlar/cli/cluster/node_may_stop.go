@@ -5,25 +5,23 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/report"
+	"github.com/ashlar/ashlar/cmd/internal/server/fleet"
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// defaultCriticalBlocks is the default limit on the blocks that `ashlar node may-stop` lists as having too few copies
-// without the node.
-const defaultCriticalBlocks = 20
-
 func nodeMayStopCommand(a *app.App) *cobra.Command {
 	var limit int
-	cmd := nodeVerbCommand(a, "may-stop N", "Check whether it is safe to stop a node now", func(ctx context.Context, c *admin.Client, n uint32) error {
-		resp, err := c.MayStop(ctx, n, limit)
+	cmd := nodeVerbCommand(a, "may-stop N", "Check whether it is safe to stop a node now", func(ctx context.Context, c *client.Client, n uint32) error {
+		resp, err := admin.New(c).MayStop(ctx, n, limit)
 		if err != nil {
 			return err
 		}
 		s := report.StopOf(n, resp)
-		if err := printMayStop(a, s); err != nil || s.MayStop {
+		if err := (nodePrinter{a}).MayStop(s); err != nil || s.MayStop {
 			return err
 		}
 		return protocol.Errorf(protocol.PreconditionFailed, "node %d may not stop now: %s", n, s.Why)
@@ -36,11 +34,11 @@ func nodeMayStopCommand(a *app.App) *cobra.Command {
 		"process, so the result is for all disks and metaservers of that machine.\n\n" +
 		"A stripe of the erasure code K+M with all its shards counts as M+1 copies."
 	cmd.Example = "  ashlar node may-stop 3 && echo yes"
-	cmd.Flags().IntVar(&limit, "limit", defaultCriticalBlocks, "list at most this many `blocks`")
+	cmd.Flags().IntVar(&limit, "limit", fleet.DefaultCriticalBlocks, "list at most this many `blocks`")
 	return cmd
 }
 
-func printMayStop(a *app.App, s report.Stop) error {
+func (a nodePrinter) MayStop(s report.Stop) error {
 	switch {
 	case a.Screen.JSON:
 		return a.Screen.PrintJSON(s)

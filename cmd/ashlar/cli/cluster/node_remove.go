@@ -2,55 +2,40 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/recovery/giveup"
 	"github.com/ashlar/ashlar/cmd/internal/report"
-	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/cmd/internal/server/fleet"
+	"github.com/ashlar/ashlar/internal/text"
 )
 
 func nodeRemoveCommand(a *app.App) *cobra.Command {
 	var loss bool
-	cmd := nodeVerbCommand(a, "remove {N | --machine NAME}", "Remove a node or a machine that will not return", func(ctx context.Context, c *admin.Client, n uint32) error {
-		before, _ := report.FindNode(ctx, c, n) // Remove reports an invalid node number
-		noteRedundancy := watchRedundancy(ctx, a, c)
-		sayCost := func() {
-			if before.Copies > 0 {
-				noteCost(ctx, a, fmt.Sprintf("Removing node %d", n), []uint32{n})
-			}
-		}
-		if loss {
-			sayCost()
-		}
-		err := c.Remove(ctx, n, loss)
-		if !loss && protocol.KindOf(err) == protocol.Locked {
-			_, err = swapHere(ctx, a, giveup.Swap{Node: n}, err)
-		}
-		if kind := protocol.KindOf(err); !loss && (kind == protocol.PreconditionFailed || kind == protocol.Unavailable) {
-			defer sayCost()
-		}
-		if protocol.KindOf(err) == protocol.PreconditionFailed {
-			if stop, serr := c.MayStop(ctx, n, defaultCriticalBlocks); serr == nil && stop.GetCriticalBlocks() > 0 {
-				if serr := printMayStop(a, report.StopOf(n, stop)); serr != nil {
-					return serr
-				}
-			}
-		}
-		if err != nil {
+	cmd := nodeVerbCommand(a, "remove {N | --machine NAME}", "Remove a node or a machine that will not return", func(ctx context.Context, c *client.Client, n uint32) error {
+		operator := admin.New(c)
+		before, _ := report.FindNode(ctx, operator, n) // Remove reports an invalid node number
+		noteRedundancy := fleet.WatchRedundancy(ctx, a, operator)
+		if err := fleet.RemoveNode(ctx, a, c, n, before.Copies > 0, loss, nodePrinter{a}); err != nil {
 			return err
 		}
 		defer noteRedundancy()
-		if err := awaitVoteOfDisk(ctx, a, n); err != nil {
+		kept, err := giveup.AwaitRelease(ctx, c, n)
+		if err != nil {
 			return err
+		}
+		if kept != "" {
+			a.Screen.Notef("the cluster still uses metaserver %s on the disk of node %d; keep that disk until `ashlar member list` no longer shows it",
+				report.ShortID(kept), n)
 		}
 		if !before.Answers && before.State != "removed" {
 			defer a.Screen.Notef("%s", giveup.UnerasedAdvice)
 		}
-		return printRemoved(ctx, a, c, n, before.Copies)
+		return printRemoved(ctx, a, operator, n, before.Copies)
 	})
 	cmd.Long = "remove takes a node out of the cluster permanently, and revokes its certificates. With the last node of a\n" +
 		"machine, it also revokes the machine's login. The machine can join again after you empty its data folder.\n\n" +
@@ -69,25 +54,10 @@ func nodeRemoveCommand(a *app.App) *cobra.Command {
 	cmd.Example = "  ashlar node drain 4 --wait\n  ashlar node remove 4\n  ashlar node remove --machine host3"
 	acceptDisks(a, cmd, removeDisk)
 	acceptMachines(cmd, "`names` of lost or stopped machines, as under MACHINE or else ZONE in ashlar node list", func(ctx context.Context, names []string) error {
-		return giveUpMachines(ctx, a, names, loss)
+		return fleet.GiveUpMachines(ctx, a, names, loss, nodePrinter{a})
 	})
 	cmd.Flags().BoolVar(&loss, "accept-loss", false, "remove it even if blocks are left with too few copies, or none")
 	return cmd
-}
-
-// awaitVoteOfDisk returns when the quorum no longer needs the disk of a removed node, or says that it still does.
-func awaitVoteOfDisk(ctx context.Context, a *app.App, node uint32) error {
-	c, err := a.OpenClient(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	kept, err := giveup.AwaitRelease(ctx, c, node)
-	if kept != "" {
-		a.Screen.Notef("the cluster still uses metaserver %s on the disk of node %d; keep that disk until `ashlar member list` no longer shows it",
-			report.ShortID(kept), node)
-	}
-	return err
 }
 
 // printRemoved prints a removed node, the number of copies it held, and the repair work that remains.
@@ -111,6 +81,26 @@ func printRemoved(ctx context.Context, a *app.App, c *admin.Client, n uint32, co
 		if f.Code == "too-few-blockservers" {
 			a.Screen.Notef("%s: %s", f.What, f.Next)
 		}
+	}
+	return nil
+}
+
+func (a nodePrinter) GivenUp(result giveup.Result) error {
+	if a.Screen.JSON {
+		return a.Screen.PrintJSON(result)
+	}
+	a.Screen.Printf("%s\n", result.Cost)
+	if result.NewGroup {
+		a.Screen.Printf("The metadata has a quorum again.\n")
+	}
+	if len(result.Nodes) > 0 {
+		a.Screen.Printf("Removed %s. `ashlar status` shows how many blocks still lack copies.\n", text.Count(uint64(len(result.Nodes)), "node"))
+	}
+	for _, note := range result.Notes {
+		a.Screen.Printf("%s\n", note)
+	}
+	if len(result.Nodes) > 0 {
+		a.Screen.Notef("%s", giveup.UnerasedAdvice)
 	}
 	return nil
 }

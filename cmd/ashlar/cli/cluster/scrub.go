@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/scrub"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/report"
+	"github.com/ashlar/ashlar/cmd/internal/server/fleet"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -40,8 +41,8 @@ func scrubStatusCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "Show when all files were last verified, and which were bad", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return withDiskClient(cmd.Context(), a, func(ctx context.Context, d diskClient) error {
-				nodes, err := d.listNodes(ctx)
+			return fleet.WithClient(cmd.Context(), a, func(ctx context.Context, d fleet.Client) error {
+				nodes, err := d.ListNodes(ctx)
 				if err != nil {
 					return err
 				}
@@ -85,9 +86,7 @@ func scrubChangeCommand(a *app.App, action pb.ScrubRequest_Action, use, short, d
 	return &cobra.Command{
 		Use: use, Short: short, Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return withDiskClient(cmd.Context(), a, func(ctx context.Context, d diskClient) error {
-				return d.changeScrub(ctx, a, &pb.ScrubRequest{Action: action}, done)
-			})
+			return changeScrub(cmd.Context(), a, &pb.ScrubRequest{Action: action}, done)
 		},
 	}
 }
@@ -111,52 +110,21 @@ func scrubPaceCommand(a *app.App) *cobra.Command {
 				}
 				q.WithinSeconds = uint64(within / time.Second)
 			}
-			return withDiskClient(cmd.Context(), a, func(ctx context.Context, d diskClient) error {
-				return d.changeScrub(ctx, a, q, "set the scrub interval to "+args[0])
-			})
+			return changeScrub(cmd.Context(), a, q, "set the scrub interval to "+args[0])
 		},
 	}
 }
 
-// listNodes lists all nodes that have not been removed.
-func (d diskClient) listNodes(ctx context.Context) ([]*pb.BlockNode, error) {
-	nodes, err := d.admin.Nodes(ctx, false, false)
-	if err != nil {
-		return nil, err
-	}
-	out := make([]*pb.BlockNode, len(nodes))
-	for i, n := range nodes {
-		out[i] = n.GetNode()
-	}
-	return out, nil
-}
-
-// changeScrub sends a request to every blockserver and names those that failed.
-func (d diskClient) changeScrub(ctx context.Context, a *app.App, q *pb.ScrubRequest, done string) error {
-	nodes, err := d.listNodes(ctx)
-	if err != nil {
-		return err
-	}
-	told := 0
-	var failed error
-	for _, n := range nodes {
-		if err := d.rpc.Call(ctx, n.GetAddress(), protocol.PathScrub, q, &pb.ScrubAnswer{}); err != nil {
-			if kind := protocol.KindOf(err); told == 0 && (kind == protocol.InvalidArgument || kind == protocol.Unauthorized) {
-				return err // the other nodes would return the same error
-			}
-			a.Screen.Notef("the request to node %d (%s) failed: %v", n.GetNode(), n.GetAddress(), err)
-			failed = err
-			continue
+func changeScrub(ctx context.Context, a *app.App, q *pb.ScrubRequest, done string) error {
+	return fleet.WithClient(ctx, a, func(ctx context.Context, d fleet.Client) error {
+		told, err := d.ChangeScrub(ctx, q)
+		if err != nil {
+			return err
 		}
-		told++
-	}
-	if failed != nil {
-		return protocol.Errorf(protocol.KindOf(failed), "only %d of %d blockservers made the change; repeat the command when the others respond",
-			told, len(nodes))
-	}
-	if a.Screen.JSON {
-		return a.Screen.PrintJSON(map[string]int{"told": told})
-	}
-	a.Screen.Printf("%s on %s\n", done, text.Count(uint64(told), "blockserver"))
-	return nil
+		if a.Screen.JSON {
+			return a.Screen.PrintJSON(map[string]int{"told": told})
+		}
+		a.Screen.Printf("%s on %s\n", done, text.Count(uint64(told), "blockserver"))
+		return nil
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/report"
+	"github.com/ashlar/ashlar/cmd/internal/server/fleet"
 	"github.com/ashlar/ashlar/internal/health/damage"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -43,7 +44,7 @@ type unreadable struct {
 
 func listDamaged(ctx context.Context, a *app.App, c *client.Client) error {
 	var found unreadable
-	leaderErr := awaitLeader(ctx, c)
+	leaderErr := fleet.AwaitLeader(ctx, c)
 	if leaderErr == nil {
 		leaderErr = found.countBlocks(ctx, c)
 	}
@@ -72,17 +73,6 @@ func listDamaged(ctx context.Context, a *app.App, c *client.Client) error {
 		found.printSums(a)
 	}
 	return nil
-}
-
-// awaitLeader fails unless a leader responds within leaderWait.
-func awaitLeader(ctx context.Context, c *client.Client) error {
-	waiting, cancel := context.WithTimeout(ctx, leaderWait)
-	defer cancel()
-	_, err := c.Status(waiting)
-	if err != nil && waiting.Err() != nil && ctx.Err() == nil {
-		return app.NoLeaderWithin(leaderWait)
-	}
-	return err
 }
 
 func (u *unreadable) countBlocks(ctx context.Context, c *client.Client) error {

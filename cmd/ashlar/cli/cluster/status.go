@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/cmd/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/internal/server/doctor"
+	"github.com/ashlar/ashlar/cmd/internal/server/fleet"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -66,7 +67,7 @@ func (f *statusFlags) run(ctx context.Context, a *app.App) error {
 	tick := time.NewTicker(f.every)
 	defer tick.Stop()
 	var foundNothing time.Time
-	folders := nodeFolders{}
+	folders := fleet.Folders{}
 	for {
 		// The page must not keep saying that all is well.
 		asking, cancel := context.WithTimeout(ctx, 2*leaderWait)
@@ -145,7 +146,7 @@ func printReadStatus(ctx context.Context, a *app.App, c *client.Client, stale bo
 	case a.Screen.JSON:
 		return a.Screen.PrintJSON(s)
 	}
-	return printStatus(ctx, a, s, nodeFolders{})
+	return printStatus(ctx, a, s, fleet.Folders{})
 }
 
 func printDiagnosedStatus(ctx context.Context, a *app.App) error {
@@ -159,7 +160,7 @@ func printDiagnosedStatus(ctx context.Context, a *app.App) error {
 	case r.IsCurrent && a.Screen.JSON:
 		return a.Screen.PrintJSON(s)
 	case r.IsCurrent:
-		return printStatus(ctx, a, s, nodeFolders{})
+		return printStatus(ctx, a, s, fleet.Folders{})
 	case a.Screen.JSON && r.Status != nil && lacksCause:
 		// A script gets only the leader's status. Without a known cause, there may soon be one.
 		c, err := a.OpenClient(ctx)
@@ -171,7 +172,7 @@ func printDiagnosedStatus(ctx context.Context, a *app.App) error {
 	case a.Screen.JSON && len(d.Causes) > 0:
 		return app.WithHint(failure, s.Found[0].What+"; "+s.Found[0].Next)
 	case r.Err == nil:
-		return cmp.Or(printStatus(ctx, a, s, nodeFolders{}), failure)
+		return cmp.Or(printStatus(ctx, a, s, fleet.Folders{}), failure)
 	case len(d.Causes) > 0:
 		printFindings(a, s)
 		return app.WithHint(failure, "")
@@ -180,7 +181,7 @@ func printDiagnosedStatus(ctx context.Context, a *app.App) error {
 }
 
 // printWatched prints one update of --watch.
-func (f *statusFlags) printWatched(ctx context.Context, a *app.App, s report.Status, folders nodeFolders) error {
+func (f *statusFlags) printWatched(ctx context.Context, a *app.App, s report.Status, folders fleet.Folders) error {
 	switch {
 	case a.Screen.JSON:
 		return a.Screen.PrintJSONLine(s)
@@ -223,7 +224,7 @@ func statusLine(s report.Status) string {
 }
 
 // printStatus prints a status as text. It adds the folders that it learns to folders.
-func printStatus(ctx context.Context, a *app.App, s report.Status, folders nodeFolders) error {
+func printStatus(ctx context.Context, a *app.App, s report.Status, folders fleet.Folders) error {
 	printFindings(a, s)
 	n := s.Counters
 	var rows [][]string
@@ -292,7 +293,7 @@ func printStatus(ctx context.Context, a *app.App, s report.Status, folders nodeF
 			Node: b.Node, Address: b.Address, Zone: b.Zone, Machine: b.Machine, State: b.State, Answers: b.Reachable && s.IsFromLeader(),
 		})
 	}
-	folders.complete(ctx, a, nodes...)
+	folders.Complete(ctx, a, nodes...)
 	rows = [][]string{{"BLOCKSERVER", "ADDRESS", "ZONE", "STATE", "ANSWERS", "COMMITTED", "USED", "FREE", "CAPACITY", "FOLDER"}}
 	for _, b := range s.Blockservers {
 		responds, used, free := respondsText(b.Reachable, b.SilentSinceUnixMs), text.Size(b.UsedBytes), text.Size(b.FreeBytes)
@@ -302,7 +303,7 @@ func printStatus(ctx context.Context, a *app.App, s report.Status, folders nodeF
 		}
 		rows = append(rows, []string{
 			cmdutil.NumberText(uint64(b.Node)), b.Address, cmdutil.TextOrDash(b.Zone), b.StateText(), responds,
-			text.Size(b.CommittedBytes), used, free, text.Size(b.CapacityBytes), folders.summarize(b.Node),
+			text.Size(b.CommittedBytes), used, free, text.Size(b.CapacityBytes), folders.Summarize(b.Node),
 		})
 	}
 	if err := a.Screen.PrintTable(addMachineColumn(rows, nodes)); err != nil || len(s.Gateways) == 0 {

@@ -42,12 +42,7 @@ func (c *folderCache) readDisks(ctx context.Context, r *web.Request, n node) ([]
 	defer c.mu.Unlock()
 	known := cachedFolders{paths: c.nodes[n.ID()].paths, asked: time.Now()}
 	if err == nil {
-		known.paths = nil
-	}
-	for _, d := range found {
-		if d.Path != "" {
-			known.paths = append(known.paths, d.Path)
-		}
+		known.paths = report.FoldersOf(found)
 	}
 	c.nodes[n.ID()] = known
 	return found, err

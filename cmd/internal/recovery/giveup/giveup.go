@@ -15,6 +15,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/health/damage"
 	"github.com/ashlar/ashlar/internal/health/verdict"
@@ -176,7 +177,7 @@ func Node(ctx context.Context, c *client.Client, node uint32, acceptLoss bool) (
 		}
 		all, err := admin.New(c).Nodes(ctx, false, true)
 		if err == nil && !slices.ContainsFunc(all, func(n *pb.NodeInfo) bool { return n.GetNode().GetNode() == node }) {
-			err = protocol.Errorf(protocol.NotFound, "there is no node %d; `ashlar node list` shows all nodes", node)
+			err = report.NoSuchNode(node)
 		}
 		return l, err
 	})

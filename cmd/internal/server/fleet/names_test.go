@@ -1,4 +1,4 @@
-package cluster
+package fleet
 
 import (
 	"testing"
@@ -12,12 +12,12 @@ func TestMatchNode(t *testing.T) {
 		{Node: 2, Address: "10.0.0.1:7421", Zone: "one"},
 		{Node: 3, Address: "10.0.0.2:7420", Zone: "two"},
 	}
-	all := nodeFolders{1: {"/a/blocks"}, 2: {"/b/blocks"}, 3: {"/a/blocks", "/c"}}
-	lacksThree := nodeFolders{1: all[1], 2: all[2]}
-	lacksTwo := nodeFolders{1: all[1], 3: all[3]}
+	all := Folders{1: {"/a/blocks"}, 2: {"/b/blocks"}, 3: {"/a/blocks", "/c"}}
+	lacksThree := Folders{1: all[1], 2: all[2]}
+	lacksTwo := Folders{1: all[1], 3: all[3]}
 	for _, c := range []struct {
 		name    string
-		folders nodeFolders
+		folders Folders
 		want    uint32
 	}{
 		{"10.0.0.1:7421", all, 2},
@@ -37,10 +37,10 @@ func TestMatchNode(t *testing.T) {
 		{"one:/a", lacksThree, 1},
 		// Nor to the disk that has replaced it in that folder.
 		{"one:/a", lacksTwo, 0},
-		{"/a", nodeFolders{1: all[1], 3: {"/c"}}, 0},
+		{"/a", Folders{1: all[1], 3: {"/c"}}, 0},
 		{"two:/a", lacksTwo, 3},
 	} {
-		got, err := matchNode(nodes, c.name, func([]report.Node) nodeFolders { return c.folders })
+		got, err := matchNode(nodes, c.name, func([]report.Node) Folders { return c.folders })
 		if got != c.want || (err == nil) != (c.want != 0) {
 			t.Errorf("%s among %v: got %d, %v; want %d", c.name, c.folders, got, err, c.want)
 		}

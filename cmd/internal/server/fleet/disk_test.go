@@ -1,4 +1,4 @@
-package cluster
+package fleet
 
 import (
 	"strings"
@@ -11,10 +11,10 @@ import (
 // The disk may be removed after the command has found its node.
 func TestTheFolderOfARemovedDiskDoesNotNameItsNode(t *testing.T) {
 	left := []report.Disk{{Path: "/srv/new/blocks", State: "works"}}
-	if (&oneDisk{folder: "/srv/old"}).isWholeNode(left) {
+	if (&Disk{folder: "/srv/old"}).isWholeNode(left) {
 		t.Error("the folder of a removed disk names the whole node")
 	}
-	if !(&oneDisk{folder: "/srv/new"}).isWholeNode(left) {
+	if !(&Disk{folder: "/srv/new"}).isWholeNode(left) {
 		t.Error("the folder of the only disk does not name the node")
 	}
 }

@@ -1,4 +1,4 @@
-package cluster
+package fleet
 
 import (
 	"context"
@@ -10,12 +10,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
-	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/cmd/internal/server/disks"
-	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -29,39 +28,37 @@ const (
 	maxFolderRequests = 32
 )
 
-// nodeFolders has the data folders of nodes, by their numbers. Only a node itself knows them.
-type nodeFolders map[uint32][]string
+// Folders has the data folders of nodes, by their numbers. Only a node itself knows them.
+type Folders map[uint32][]string
 
-// complete asks those nodes for their folders that respond to the leader, and that f lacks. It ignores failures.
-func (f nodeFolders) complete(ctx context.Context, a *app.App, nodes ...report.Node) nodeFolders {
+// Complete asks those nodes for their folders that respond to the leader, and that f lacks. It ignores failures.
+func (f Folders) Complete(ctx context.Context, a *app.App, nodes ...report.Node) Folders {
 	asked := slices.DeleteFunc(slices.Clone(nodes), func(n report.Node) bool { return !n.Answers || n.State == "removed" || f[n.Node] != nil })
 	if len(asked) == 0 {
 		return f
 	}
 	ctx, cancel := context.WithTimeout(ctx, foldersTimeout)
 	defer cancel()
-	found := make([][]report.Disk, len(asked))
-	_ = withDiskClient(ctx, a, func(ctx context.Context, d diskClient) error {
+	found := make([][]string, len(asked))
+	_ = WithClient(ctx, a, func(ctx context.Context, c Client) error {
 		var group errgroup.Group
 		group.SetLimit(maxFolderRequests)
 		for i, n := range asked {
 			group.Go(func() (err error) {
-				found[i], err = report.ReadDisks(ctx, d.rpc, &pb.BlockNode{Node: n.Node, Address: n.Address})
+				found[i], err = c.ListFolders(ctx, &pb.BlockNode{Node: n.Node, Address: n.Address})
 				return err
 			})
 		}
 		return group.Wait()
 	})
-	for _, d := range slices.Concat(found...) {
-		if d.Path != "" {
-			f[d.Node] = append(f[d.Node], d.Path)
-		}
+	for i, n := range asked {
+		f[n.Node] = found[i]
 	}
 	return f
 }
 
-// summarize returns the folders of a node for one cell of a table.
-func (f nodeFolders) summarize(node uint32) string {
+// Summarize returns the folders of a node for one cell of a table.
+func (f Folders) Summarize(node uint32) string {
 	switch all := f[node]; len(all) {
 	case 0:
 		return "-"
@@ -77,29 +74,25 @@ func isFolderOf(typed, folder string) bool {
 	return typed != "" && (filepath.Clean(typed) == folder || filepath.Join(typed, disks.BlocksFolder) == folder)
 }
 
-// machineOf returns the host of a node. On loopback, the name of its machine says more.
-func machineOf(n *pb.BlockNode) string {
-	if hostport.IsLoopback(n.GetAddress()) && topology.MachineOf(n) != "" {
-		return topology.MachineOf(n)
-	}
-	return hostport.Host(n.GetAddress())
-}
-
-// findNode returns the number of the one node that name stands for: its number, address, host, machine or zone, its folder, or
+// FindNode returns the number of the one node that name stands for: its number, address, host, machine or zone, its folder, or
 // MACHINE:FOLDER.
-func findNode(ctx context.Context, a *app.App, name string) (uint32, error) {
+func FindNode(ctx context.Context, a *app.App, name string) (uint32, error) {
 	if strings.Trim(name, "-0123456789") == "" {
 		return report.ParseNode(name)
 	}
-	list, err := cmdutil.CallAdmin(ctx, a, func(c *admin.Client) ([]*pb.NodeInfo, error) { return c.Nodes(ctx, false, false) })
+	var list []*pb.NodeInfo
+	err := a.WithClient(ctx, func(c *client.Client) (err error) {
+		list, err = admin.New(c).Nodes(ctx, false, false)
+		return err
+	})
 	if err != nil {
 		return 0, err
 	}
-	return matchNode(report.NodesOf(list), name, func(nodes []report.Node) nodeFolders { return nodeFolders{}.complete(ctx, a, nodes...) })
+	return matchNode(report.NodesOf(list), name, func(nodes []report.Node) Folders { return Folders{}.Complete(ctx, a, nodes...) })
 }
 
-// splitNodeName returns the parts of MACHINE, FOLDER or MACHINE:FOLDER.
-func splitNodeName(name string) (machine, folder string) {
+// SplitNodeName returns the parts of MACHINE, FOLDER or MACHINE:FOLDER.
+func SplitNodeName(name string) (machine, folder string) {
 	if strings.HasPrefix(name, "/") {
 		return "", name
 	}
@@ -109,8 +102,8 @@ func splitNodeName(name string) (machine, folder string) {
 	return name, ""
 }
 
-func matchNode(nodes []report.Node, name string, readFolders func([]report.Node) nodeFolders) (uint32, error) {
-	machine, folder := splitNodeName(name)
+func matchNode(nodes []report.Node, name string, readFolders func([]report.Node) Folders) (uint32, error) {
+	machine, folder := SplitNodeName(name)
 	// The first machine of a zone is named after it, and then the name means that machine.
 	isMachine := slices.ContainsFunc(nodes, func(n report.Node) bool { return machine != "" && n.MachineName() == machine })
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n report.Node) bool {

@@ -1,28 +1,16 @@
-package cluster
+package fleet
 
 import (
 	"context"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/internal/health/damage"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // Commands that accept data loss first print the affected objects. They continue if those cannot be counted.
-
-// noteCost says which objects the loss of some nodes would damage.
-func noteCost(ctx context.Context, a *app.App, what string, nodes []uint32) {
-	c, err := a.OpenClient(ctx)
-	if err != nil {
-		noteUncounted(a, err)
-		return
-	}
-	defer c.Close()
-	if count, ok := countUnreadable(ctx, a, c, nodes); ok {
-		a.Screen.Notef("%s", count.Cost(what))
-	}
-}
 
 // noteUnreachable says which objects may need a missing disk. The metadata does not know which disk of a node has a file.
 func noteUnreachable(ctx context.Context, a *app.App, c *client.Client) {
@@ -37,25 +25,32 @@ func noteUnreachable(ctx context.Context, a *app.App, c *client.Client) {
 	}
 }
 
-// noteAtStake prints which objects may stay damaged if parity is garbage collected before `ashlar salvage` has
+// NoteAtStake prints which objects may stay damaged if parity is garbage collected before `ashlar salvage` has
 // reconstructed their lost blocks.
-func noteAtStake(ctx context.Context, a *app.App, c *client.Client) {
+func NoteAtStake(ctx context.Context, a *app.App, c *client.Client) {
 	if count, ok := countUnreadable(ctx, a, c, nil); ok && count.Damaged.Total() > 0 {
 		a.Screen.Notef("Without a salvage, this stays damaged: %s.\n\n%s\n", count.Damaged.Text(), &count.Damaged)
 	}
 }
 
 func countUnreadable(ctx context.Context, a *app.App, c *client.Client, without []uint32) (count damage.Count, ok bool) {
-	err := awaitLeader(ctx, c)
+	err := AwaitLeader(ctx, c)
 	if err == nil {
 		count, err = damage.CountAll(damage.Objects(ctx, c, damage.Query{Unreachable: true, Without: without}))
 	}
 	if err != nil {
-		noteUncounted(a, err)
+		a.Screen.Notef("The objects that this would damage cannot be counted: %s", protocol.AsError(err).Detail)
 	}
 	return count, err == nil
 }
 
-func noteUncounted(a *app.App, err error) {
-	a.Screen.Notef("The objects that this would damage cannot be counted: %s", protocol.AsError(err).Detail)
+// AwaitLeader fails unless a leader responds within diagnosis.LeaderWait.
+func AwaitLeader(ctx context.Context, c *client.Client) error {
+	waiting, cancel := context.WithTimeout(ctx, diagnosis.LeaderWait)
+	defer cancel()
+	_, err := c.Status(waiting)
+	if err != nil && waiting.Err() != nil && ctx.Err() == nil {
+		return app.NoLeaderWithin(diagnosis.LeaderWait)
+	}
+	return err
 }
