@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/hex"
 	"strconv"
+	"strings"
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/protocol"
@@ -231,4 +232,35 @@ func machineBesideZone(n *pb.BlockNode) string {
 		return ""
 	}
 	return n.GetMachine()
+}
+
+// MetaserversOf converts members to the form that `ashlar status` prints.
+func MetaserversOf(members []*pb.MetaMember) []Metaserver {
+	return append([]Metaserver{}, StatusOf(&pb.ClusterStatus{Members: members}).Metaservers...)
+}
+
+// FindMember returns the member with this name, which is its id, the beginning of its id,
+// one of its addresses, or its machine.
+func FindMember(ctx context.Context, c *admin.Client, name string) (Metaserver, error) {
+	members, err := c.Members(ctx, false)
+	if err != nil {
+		return Metaserver{}, err
+	}
+	var found []Metaserver
+	for _, m := range MetaserversOf(members.GetMembers()) {
+		switch {
+		case m.ID == name:
+			return m, nil
+		case strings.HasPrefix(m.ID, name), name == m.ClientAddress, name == m.RaftAddress, name == m.AdminAddress, name == m.Machine:
+			found = append(found, m)
+		}
+	}
+	switch len(found) {
+	case 1:
+		return found[0], nil
+	case 0:
+		return Metaserver{}, protocol.Errorf(protocol.NotFound, "there is no metaserver %s; `ashlar member list` shows all", protocol.Quote(name))
+	}
+	return Metaserver{}, protocol.Errorf(protocol.InvalidArgument, "%s matches %d metaservers; give the id, or more of its digits",
+		protocol.Quote(name), len(found))
 }

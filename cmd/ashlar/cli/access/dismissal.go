@@ -43,7 +43,7 @@ func (d *dismissal) run(ctx context.Context, c *admin.Client, x *pb.Identity) (o
 	if x.GetKind() != identities.User {
 		return out, nil
 	}
-	keys, unknown, err := d.listKeys(ctx, c, x)
+	keys, unknown, err := identitysetting.ListKnownKeys(ctx, c, x, d.withOwn)
 	// The caller may just have ended its own access.
 	if !d.revokes && protocol.KindOf(err) == protocol.Unauthorized {
 		d.a.Screen.Warn("any keys that the user has made for others stay valid, and are not listed: " + protocol.AsError(err).Detail)
@@ -67,22 +67,6 @@ func (d *dismissal) run(ctx context.Context, c *admin.Client, x *pb.Identity) (o
 	}
 	d.print(x, out)
 	return out, err
-}
-
-func (d *dismissal) listKeys(ctx context.Context, c *admin.Client, user *pb.Identity) ([]*pb.KeyInfo, int, error) {
-	keys, unknown, err := c.KeysMadeBy(ctx, user.GetId())
-	if err != nil || !d.withOwn {
-		return keys, unknown, err
-	}
-	for key, err := range c.UserKeys(ctx, user.GetOwner(), user.GetName()) {
-		if err != nil {
-			return nil, 0, err
-		}
-		if !key.GetEnded() {
-			keys = append(keys, key)
-		}
-	}
-	return keys, unknown, nil
 }
 
 func (d *dismissal) print(user *pb.Identity, keys leftKeys) {

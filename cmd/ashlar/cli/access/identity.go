@@ -3,7 +3,6 @@ package access
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -21,9 +20,6 @@ import (
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
-
-// maxSetTries limits the retries of set after a concurrent change to the identity.
-const maxSetTries = 10
 
 // identityHelp holds the help texts for one kind of identity (user, group, role, ...) that package identitysetting does
 // not supply.
@@ -180,44 +176,19 @@ func (k identityCommands) setCommand() *cobra.Command {
 		if len(values) == 0 {
 			return protocol.Errorf(protocol.InvalidArgument, "nothing to change; `ashlar help %s set` lists the settings", k.Name())
 		}
-		return withGrants(cmd, k.a, k.ListGrants(values), func(ctx context.Context, c *admin.Client) (err error) {
-			var resp *pb.IdentityPutAnswer
-			var shown shownIdentity
-			for range maxSetTries {
-				if resp, shown.Changes, err = k.set(ctx, c, owner, args[0], values, keepsUsers); protocol.KindOf(err) != protocol.Changed {
-					break
-				}
-			}
+		return withGrants(cmd, k.a, k.ListGrants(values), func(ctx context.Context, c *admin.Client) error {
+			resp, changes, err := k.Set(ctx, c, owner, args[0], values, keepsUsers)
 			if err != nil {
 				return err
 			}
-			k.printChanges(resp, shown.Changes)
+			k.printChanges(resp, changes)
+			shown := shownIdentity{Identity: report.IdentityOf(resp.GetIdentity()), Changes: changes}
 			if disables {
 				shown.leftKeys, err = d.run(ctx, c, resp.GetIdentity())
 			}
-			shown.Identity = report.IdentityOf(resp.GetIdentity())
 			return cmp.Or(err, printIfJSON(k.a, shown))
 		})
 	})
-}
-
-func (k identityCommands) set(
-	ctx context.Context, c *admin.Client, owner, name string, values []identitysetting.Value, keepsUsers bool,
-) (*pb.IdentityPutAnswer, []identitysetting.Change, error) {
-	x, err := k.find(ctx, c, owner, name)
-	if err != nil {
-		return nil, nil, err
-	}
-	for _, v := range values {
-		if item := v.FindAbsent(x); item != "" {
-			return nil, nil, protocol.Errorf(protocol.NotFound, "--%s: %s is not among the %s of the %s, which are: %s; nothing was changed",
-				v.Field.Undo, protocol.Quote(item), v.Field.Label, k.Name(), v.Field.Describe(x))
-		}
-	}
-	q, changes := identitysetting.Edit(x, values)
-	q.KeepUsers = keepsUsers
-	resp, err := c.PutIdentity(ctx, q)
-	return resp, changes, err
 }
 
 func (k identityCommands) printChanges(resp *pb.IdentityPutAnswer, changes []identitysetting.Change) {
@@ -254,7 +225,7 @@ func (k identityCommands) deleteCommand() *cobra.Command {
 	return runForOwner(k.a, cmd, func(owner string, args []string) error {
 		return cmdutil.WithClient(cmd, k.a, func(cluster *client.Client) error {
 			ctx, c := cmd.Context(), admin.New(cluster)
-			x, err := k.find(ctx, c, owner, args[0])
+			x, err := k.FindWithHint(ctx, c, owner, args[0])
 			if err != nil {
 				return err
 			}
@@ -271,12 +242,4 @@ func (k identityCommands) deleteCommand() *cobra.Command {
 			return cmp.Or(err, printIfJSON(k.a, shownIdentity{Identity: report.IdentityOf(x), leftKeys: left}))
 		})
 	})
-}
-
-func (k identityCommands) find(ctx context.Context, c *admin.Client, owner, name string) (*pb.Identity, error) {
-	x, err := k.Find(ctx, c, owner, name)
-	if errors.Is(err, client.ErrNotFound) {
-		err = app.WithHint(err, fmt.Sprintf("`ashlar %s list` shows them; one of another owner needs --owner", k.Name()))
-	}
-	return x, err
 }

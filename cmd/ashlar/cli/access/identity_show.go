@@ -100,7 +100,7 @@ func (k identityCommands) showCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "show NAME", Short: short, Example: k.example("show", ""), Args: cobra.ExactArgs(1)}
 	return runForOwner(k.a, cmd, func(owner string, args []string) error {
 		return cmdutil.WithAdmin(cmd.Context(), k.a, func(ctx context.Context, c *admin.Client) error {
-			x, err := k.find(ctx, c, owner, args[0])
+			x, err := k.FindWithHint(ctx, c, owner, args[0])
 			if err != nil {
 				return err
 			}

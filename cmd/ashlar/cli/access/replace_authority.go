@@ -1,11 +1,7 @@
 package access
 
 import (
-	"context"
 	"errors"
-	"slices"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -14,12 +10,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/recovery/backup"
-	"github.com/ashlar/ashlar/internal/pacing/sleep"
-	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/cmd/internal/setup/rollout"
 )
-
-// replacementPause is the polling interval for the progress of a CA replacement.
-const replacementPause = time.Second
 
 func replaceAuthorityCommand(a *app.App) *cobra.Command {
 	var keepOld, logInAgain bool
@@ -44,7 +36,7 @@ func replaceAuthorityCommand(a *app.App) *cobra.Command {
 					return err
 				}
 				a.Screen.Notef("created a new CA; all servers now get certificates from it")
-				err := awaitReplacement(cmd.Context(), a, c, keepOld)
+				err := rollout.AwaitReplacement(cmd.Context(), a, c, keepOld)
 				if err != nil && !(logInAgain && errors.Is(err, client.ErrUnauthorized)) { // this also invalidates the current login
 					return err
 				}
@@ -67,32 +59,4 @@ func replaceAuthorityCommand(a *app.App) *cobra.Command {
 	cmd.Flags().BoolVar(&logInAgain, "log-in-again", false, "renew no certificate of a person or program; all must log in again")
 	cmd.MarkFlagsMutuallyExclusive("keep-old", "log-in-again")
 	return cmd
-}
-
-// awaitReplacement waits until all servers use the new CA, and unless keepOld, until the old one is no longer
-// trusted. It prints which servers it waits for.
-func awaitReplacement(ctx context.Context, a *app.App, c *client.Client, keepOld bool) error {
-	var said []string
-	for {
-		status, err := c.Status(ctx)
-		if err != nil {
-			return err
-		}
-		change := status.GetAuthorityChange()
-		if isReplaced(change, keepOld) {
-			return nil
-		}
-		if waits := change.GetWaitsFor(); len(waits) > 0 && !slices.Equal(waits, said) {
-			a.Screen.Notef("waits for %s", strings.Join(waits, ", "))
-			said = waits
-		}
-		if !sleep.For(ctx, replacementPause) {
-			a.Screen.Notef("the replacement continues; `ashlar status` shows the progress")
-			return ctx.Err()
-		}
-	}
-}
-
-func isReplaced(change *pb.AuthorityChange, keepOld bool) bool {
-	return change == nil || keepOld && change.GetComplete()
 }

@@ -3,13 +3,10 @@ package access
 import (
 	"cmp"
 	"context"
-	"errors"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
@@ -57,7 +54,7 @@ func sessionRevokeCommand(a *app.App) *cobra.Command {
 			var x *pb.Identity
 			q, whose := &pb.SessionsRevokeRequest{All: all}, "all"
 			if !all {
-				x, err = findSessionHolder(ctx, c, owner, args[0])
+				x, err = identitysetting.FindSessionHolder(ctx, c, owner, args[0])
 				if err != nil {
 					return err
 				}
@@ -79,33 +76,6 @@ func sessionRevokeCommand(a *app.App) *cobra.Command {
 			}{whose, left}))
 		})
 	})
-}
-
-func findSessionHolder(ctx context.Context, c *admin.Client, owner, name string) (*pb.Identity, error) {
-	var found []*pb.Identity
-	for _, kind := range identitysetting.All {
-		if rest, hasKind := strings.CutPrefix(name, kind.Name()+"/"); hasKind && kind.HasSessions {
-			return kind.Find(ctx, c, owner, rest)
-		}
-	}
-	for _, kind := range identitysetting.All {
-		if !kind.HasSessions || identities.CheckName(kind.Kind, name) != nil {
-			continue
-		}
-		if x, err := kind.Find(ctx, c, owner, name); err == nil {
-			found = append(found, x)
-		} else if !errors.Is(err, client.ErrNotFound) {
-			return nil, err
-		}
-	}
-	switch len(found) {
-	case 0:
-		return nil, protocol.Errorf(protocol.NotFound, "no user, role or provider has the name %s; one of another owner needs --owner", protocol.Quote(name))
-	case 1:
-		return found[0], nil
-	}
-	return nil, protocol.Errorf(protocol.InvalidArgument, "a %s and a %s have this name; write %[1]s/%[3]s or %[2]s/%[3]s",
-		identities.KindName(found[0].GetKind()), identities.KindName(found[1].GetKind()), name)
 }
 
 func pauseKeysCommand(a *app.App) *cobra.Command {

@@ -1,23 +1,16 @@
 package cluster
 
 import (
-	"bytes"
 	"context"
-	"encoding/hex"
-	"errors"
 	"io"
 	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/terminal"
 	"github.com/ashlar/ashlar/cmd/internal/recovery/backup"
-	"github.com/ashlar/ashlar/internal/disk/durablefile"
 	"github.com/ashlar/ashlar/internal/text"
-	"github.com/ashlar/ashlar/metaserver/api/admin"
-	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -89,29 +82,16 @@ func writeBackup(ctx context.Context, a *app.App, named, path string, plain bool
 		return err
 	}
 	defer c.Close()
-	leader, err := c.Hello(ctx, addr)
-	if err != nil {
+	var b backup.Written
+	write := func(out io.Writer) (err error) {
+		b, err = backup.Write(ctx, c, addr, out, plain)
 		return err
-	}
-	public, err := keyOfBackup(leader, plain)
-	if err != nil {
-		return err
-	}
-	var b replica.CheckedBackup
-	write := func(out io.Writer) error {
-		return sealed.WriteFile(out, public, leader.Cluster, func(w io.Writer) (err error) {
-			b, err = c.Backup(ctx, addr, w)
-			if err == nil && public != nil && b.Secrets != nil && !bytes.Equal(b.Secrets.Public(), public) {
-				err = protocol.Errorf(protocol.Changed, "the cluster got another recovery key during the backup; run the command again")
-			}
-			return err
-		})
 	}
 	var size int64
 	if path == standardOutput {
 		err = write(a.Out)
 	} else {
-		size, err = createBackupFile(path, write)
+		size, err = backup.CreateFile(path, write)
 	}
 	switch {
 	case err != nil:
@@ -123,21 +103,21 @@ func writeBackup(ctx context.Context, a *app.App, named, path string, plain bool
 		if b.Secrets != nil {
 			out["recovery_key_ends_in"] = b.Secrets.KeyName()
 		}
-		if public != nil {
-			out["encrypted"], out["recovery_key_ends_in"] = true, sealed.NameOf(public)
+		if b.Public != nil {
+			out["encrypted"], out["recovery_key_ends_in"] = true, sealed.NameOf(b.Public)
 		}
 		return a.Screen.PrintJSON(out)
 	default:
 		a.Screen.Printf("%s: %s of metadata of cluster %s\n", path, text.Size(uint64(size)), b.Cluster)
 	}
-	if public != nil {
-		a.Screen.Notef("the file is encrypted; a restore needs the recovery key that ends in %s", sealed.NameOf(public))
+	if b.Public != nil {
+		a.Screen.Notef("the file is encrypted; a restore needs the recovery key that ends in %s", sealed.NameOf(b.Public))
 	}
 	if b.Secrets != nil {
 		a.Screen.Notef("the backup also has the secrets of the cluster, encrypted for the recovery key that ends in %s", b.Secrets.KeyName())
 		return nil
 	}
-	if leader.Authority {
+	if b.HasAuthority {
 		a.Screen.Notef("the backup has no secrets, so after a restore, servers and clients have to join again; `ashlar cluster recovery-key` changes this for later backups")
 	}
 	return nil
@@ -160,50 +140,6 @@ func checkBackupPlace(a *app.App, path string) error {
 	return nil
 }
 
-func createBackupFile(path string, write func(io.Writer) error) (size int64, err error) {
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.part")
-	if err != nil {
-		return 0, app.WithHint(protocol.Errorf(protocol.Disk, "backup: %w", err), "name a file in a writable folder, or - for standard output")
-	}
-	err = write(f)
-	size, seek := f.Seek(0, io.SeekCurrent)
-	if err = errors.Join(err, seek, f.Sync(), f.Close()); err == nil {
-		err = publishBackup(f.Name(), path)
-	}
-	if err != nil {
-		return 0, errors.Join(err, os.Remove(f.Name()))
-	}
-	return size, nil
-}
-
-// publishBackup gives a complete file its final name, durably, unless that name exists.
-func publishBackup(from, to string) error {
-	if err := os.Link(from, to); err != nil {
-		return protocol.Errorf(protocol.Disk, "backup: %w", err)
-	}
-	if err := os.Remove(from); err != nil {
-		return protocol.Errorf(protocol.Disk, "backup: %w", err)
-	}
-	if err := durablefile.SyncDir(filepath.Dir(to)); err != nil {
-		return protocol.Errorf(protocol.Disk, "backup: %w", err)
-	}
-	return nil
-}
-
 func addPlainFlag(cmd *cobra.Command, plain *bool) {
 	cmd.Flags().BoolVar(plain, "plain", false, "do not encrypt the file, although the cluster is encrypted")
-}
-
-// keyOfBackup returns the public half of the recovery key for which the file is encrypted, or nil for a plain file.
-func keyOfBackup(leader admin.Hello, plain bool) ([]byte, error) {
-	switch {
-	case plain || !leader.Encrypted:
-		return nil, nil
-	case leader.FeatureLevel == 0:
-		return nil, protocol.Errorf(protocol.Unavailable, "the leader cannot tell at present whether the cluster is encrypted; run the command again")
-	case leader.RecoveryPublicKey == "":
-		return nil, protocol.Errorf(protocol.PreconditionFailed,
-			"the cluster is encrypted, but has no recovery key to encrypt the file for; run `ashlar cluster recovery-key` first, or add --plain")
-	}
-	return hex.DecodeString(leader.RecoveryPublicKey)
 }

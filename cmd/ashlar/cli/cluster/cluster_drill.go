@@ -4,13 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/terminal"
@@ -90,16 +87,12 @@ func (d *drillFlags) run(ctx context.Context, a *app.App) (err error) {
 		cfg.Sources, err = d.named.OpenSources(ctx, a, atrest.Keys{})
 	} else if cfg.Live, err = a.OpenClient(ctx); err == nil {
 		defer cfg.Live.Close()
-		cfg.Sources, err = openRespondingNodes(ctx, a, cfg.Live)
+		cfg.Sources, err = drill.OpenNodes(ctx, a, cfg.Live)
 	}
 	if err != nil {
 		return err
 	}
-	defer func() {
-		for _, s := range cfg.Sources {
-			_ = s.Close() // closes only connections
-		}
-	}()
+	defer inventory.CloseAll(cfg.Sources)
 	if cfg.Trust, err = a.Trust(); err != nil {
 		return err
 	}
@@ -111,22 +104,6 @@ func (d *drillFlags) run(ctx context.Context, a *app.App) (err error) {
 		return err
 	}
 	return cmp.Or(err, printDrill(a, result))
-}
-
-func openRespondingNodes(ctx context.Context, a *app.App, c *client.Client) ([]inventory.Source, error) {
-	status, err := c.Status(ctx)
-	if err != nil {
-		return nil, err
-	}
-	last := error(protocol.Errorf(protocol.Unavailable, "the cluster has none"))
-	nodes, err := openNodes(ctx, a, c, status, func(node uint32, err error) {
-		a.Screen.Notef("node %d is left out, so its files count as lost: %v", node, err)
-		last = err
-	})
-	if err == nil && len(nodes) == 0 {
-		err = protocol.Errorf(protocol.KindOf(last), "no blockserver can be read; a drill needs running blockservers and an operator's login: %w", last)
-	}
-	return slices.Collect(maps.Values(nodes)), err
 }
 
 // drillRedraw is the minimum interval between redraws of the progress counter.

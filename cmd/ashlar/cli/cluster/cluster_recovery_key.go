@@ -2,8 +2,6 @@ package cluster
 
 import (
 	"context"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -11,11 +9,10 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/recovery/backup"
-	"github.com/ashlar/ashlar/internal/pacing/sleep"
+	"github.com/ashlar/ashlar/cmd/internal/setup/rollout"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 func clusterRecoveryKeyCommand(a *app.App) *cobra.Command {
@@ -54,7 +51,7 @@ func clusterRecoveryKeyCommand(a *app.App) *cobra.Command {
 					if err := backup.AwaitAfterChange(ctx, c, a.Screen.Notef); err != nil {
 						return err
 					}
-					return awaitRecoverySlots(ctx, a, c, key.Name())
+					return rollout.AwaitRecoverySlots(ctx, a, c, key.Name())
 				})
 				return app.WithHint(err, "keep both the new recovery key and the previous one until `ashlar doctor` finds nothing wrong")
 			})
@@ -70,49 +67,4 @@ func showRecoveryKey(a *app.App, key sealed.Key) error {
 	a.Screen.Notef("\nThis is the recovery key of the cluster. It is shown only now.\n%s\n\nEarlier backup files still need the previous key, if there was one. Make a new one: `ashlar cluster backup FILE`",
 		cmdutil.RecoveryKeyHelp)
 	return nil
-}
-
-// recoverySlotWait bounds how long the servers may take to change to a new recovery key.
-const recoverySlotWait = 30 * time.Second
-
-// awaitRecoverySlots waits until the recovery key with this name opens all encrypted folders.
-func awaitRecoverySlots(ctx context.Context, a *app.App, c *client.Client, name string) error {
-	for end, said := time.Now().Add(recoverySlotWait), false; ; said = true {
-		status, err := c.Status(ctx)
-		if err != nil {
-			return err
-		}
-		lacking := listServersWithoutSlot(status, name)
-		switch now := status.GetRecoveryKey(); {
-		case now != "" && now != name: // It is empty while the metaservers disagree.
-			return protocol.Errorf(protocol.Changed,
-				"somebody has made another recovery key meanwhile, which ends in %s; use that one, or run the command again", now)
-		case len(lacking) == 0:
-			return nil
-		case time.Now().After(end):
-			return protocol.Errorf(protocol.Unavailable,
-				"the new recovery key does not open the folders of %s; each server changes to it when it runs, or its log says why not",
-				strings.Join(lacking, ", "))
-		case !said:
-			a.Screen.Notef("waiting until the key opens all encrypted folders")
-		}
-		if !sleep.For(ctx, backup.Poll) {
-			return ctx.Err()
-		}
-	}
-}
-
-func listServersWithoutSlot(status *pb.ClusterStatus, name string) (lacking []string) {
-	look := func(server string, e *pb.FolderEncryption) {
-		if e.GetState() == pb.EncryptionState_ENCRYPTION_STATE_ENCRYPTED && e.GetRecoveryKey() != name {
-			lacking = append(lacking, server)
-		}
-	}
-	for _, m := range status.GetMembers() {
-		look("metaserver "+m.GetClientAddress(), m.GetEncryption())
-	}
-	for _, n := range status.GetNodes() {
-		look("blockserver "+n.GetAddress(), n.GetEncryption())
-	}
-	return lacking
 }

@@ -1,10 +1,7 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
-	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -13,17 +10,9 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/report"
+	"github.com/ashlar/ashlar/cmd/internal/setup/rollout"
 	"github.com/ashlar/ashlar/internal/cluster/release"
-	"github.com/ashlar/ashlar/internal/health/advice"
-	"github.com/ashlar/ashlar/internal/pacing/sleep"
-	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
-)
-
-const (
-	// finalizeWait is how long finalize waits for the new feature level, which usually takes a few seconds.
-	finalizeWait = time.Minute
-	finalizePoll = 250 * time.Millisecond
 )
 
 func clusterUpgradeCommand(a *app.App) *cobra.Command {
@@ -61,10 +50,7 @@ func setUpgrade(ctx context.Context, a *app.App, c *client.Client, to pb.Upgrade
 	}
 	status := &pb.ClusterStatus{Upgrade: ans.GetUpgrade()}
 	if to == pb.Upgrade_FINALIZING {
-		if status, err = awaitFinalized(ctx, c); err != nil {
-			return err
-		}
-		if err := refuseOldLeader(ctx, c, status); err != nil {
+		if status, err = rollout.AwaitFinalized(ctx, c); err != nil {
 			return err
 		}
 	}
@@ -77,38 +63,4 @@ func setUpgrade(ctx context.Context, a *app.App, c *client.Client, to pb.Upgrade
 	}
 	a.Screen.Printf("%s\n", line)
 	return nil
-}
-
-// refuseOldLeader returns an error if "finalized" is the response of the previous release about its own upgrade, while
-// other servers have begun the next one.
-func refuseOldLeader(ctx context.Context, c *client.Client, status *pb.ClusterStatus) error {
-	if status.GetFeatureLevel() >= release.FeatureLevel {
-		return nil
-	}
-	found, err := admin.New(c).Findings(ctx, false)
-	if err != nil {
-		return err
-	}
-	if slices.ContainsFunc(found.GetFindings(), advice.MixedReleases.Is) {
-		return protocol.Errorf(protocol.PreconditionFailed,
-			"the upgrade cannot be finalized yet: the leader runs an earlier release; upgrade every server and run this again")
-	}
-	return nil
-}
-
-func awaitFinalized(ctx context.Context, c *client.Client) (*pb.ClusterStatus, error) {
-	ctx, cancel := context.WithTimeout(ctx, finalizeWait)
-	defer cancel()
-	obstacle := ""
-	for {
-		if status, err := c.Status(ctx); status.GetUpgrade().GetState() == pb.Upgrade_FINALIZED {
-			return status, nil
-		} else if err == nil {
-			obstacle = status.GetUpgrade().GetObstacle()
-		}
-		if !sleep.For(ctx, finalizePoll) {
-			return nil, protocol.Errorf(protocol.Unavailable, "the finalization has begun and continues by itself, but is not complete: %s",
-				cmp.Or(obstacle, "`ashlar status` shows what it waits for"))
-		}
-	}
 }

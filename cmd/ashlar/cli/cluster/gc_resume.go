@@ -49,11 +49,7 @@ func checkParityMayGo(cmd *cobra.Command, a *app.App) error {
 		if err != nil || status.GetPausedClasses()&(1<<state.PausedNames) == 0 || !inventory.MayLackCopies(status) {
 			return err
 		}
-		var silent []uint32
-		leftOut := func(node uint32, _ error) { silent = append(silent, node) }
-		err = withGaps(ctx, a, c, status, leftOut, func(gaps *inventory.Gaps) error {
-			return gaps.CheckParityMayGo(ctx, silent, len(status.GetCodes()) > 0)
-		})
+		err = inventory.CheckParityMayGo(ctx, a, c, status)
 		if protocol.KindOf(err) == protocol.PreconditionFailed {
 			fleet.NoteAtStake(ctx, a, c)
 		}

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -15,7 +14,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // MemberCommand returns `ashlar member`, which shows the metaservers of a cluster: which one leads, which ones
@@ -47,17 +45,12 @@ func memberListCommand(a *app.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return printMembers(a, metaserversOf(members.GetMembers()))
+				return printMembers(a, report.MetaserversOf(members.GetMembers()))
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&stale, "stale", false, "ask any metaserver and not the leader; works without a leader")
 	return cmd
-}
-
-// metaserversOf converts members to the form that `ashlar status` prints.
-func metaserversOf(members []*pb.MetaMember) []report.Metaserver {
-	return append([]report.Metaserver{}, report.StatusOf(&pb.ClusterStatus{Members: members}).Metaservers...)
 }
 
 func printMembers(a *app.App, members []report.Metaserver) error {
@@ -77,28 +70,6 @@ func printMembers(a *app.App, members []report.Metaserver) error {
 		}
 	}
 	return a.Screen.PrintTable(table)
-}
-
-// findMember returns the member with this name, which is its id, the beginning of its id,
-// one of its addresses, or its machine.
-func findMember(members []report.Metaserver, name string) (report.Metaserver, error) {
-	var found []report.Metaserver
-	for _, m := range members {
-		switch {
-		case m.ID == name:
-			return m, nil
-		case strings.HasPrefix(m.ID, name), name == m.ClientAddress, name == m.RaftAddress, name == m.AdminAddress, name == m.Machine:
-			found = append(found, m)
-		}
-	}
-	switch len(found) {
-	case 1:
-		return found[0], nil
-	case 0:
-		return report.Metaserver{}, protocol.Errorf(protocol.NotFound, "there is no metaserver %s; `ashlar member list` shows all", protocol.Quote(name))
-	}
-	return report.Metaserver{}, protocol.Errorf(protocol.InvalidArgument, "%s matches %d metaservers; give the id, or more of its digits",
-		protocol.Quote(name), len(found))
 }
 
 // memberIDLength is the length of a complete id.
@@ -138,11 +109,7 @@ type memberRemoval struct {
 }
 
 func removeMember(ctx context.Context, a *app.App, c *client.Client, name string, risk bool) error {
-	members, err := admin.New(c).Members(ctx, false)
-	if err != nil {
-		return err
-	}
-	m, err := findMember(metaserversOf(members.GetMembers()), name)
+	m, err := report.FindMember(ctx, admin.New(c), name)
 	wasListed := err == nil
 	if protocol.KindOf(err) == protocol.NotFound && len(name) == memberIDLength {
 		m.ID, err = name, nil // it may have been removed before; a retry is not an error
@@ -192,11 +159,7 @@ func memberTransferCommand(a *app.App) *cobra.Command {
 			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
 				to := ""
 				if len(args) > 0 {
-					members, err := c.Members(ctx, false)
-					if err != nil {
-						return err
-					}
-					m, err := findMember(metaserversOf(members.GetMembers()), args[0])
+					m, err := report.FindMember(ctx, c, args[0])
 					if err != nil {
 						return err
 					}

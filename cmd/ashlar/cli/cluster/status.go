@@ -79,7 +79,7 @@ func (f *statusFlags) run(ctx context.Context, a *app.App) error {
 			report.Complete(s.Found, a.Place())
 		default:
 			diagnosing, cancel := context.WithTimeout(ctx, 3*leaderWait)
-			addDiagnosis(diagnosing, a, &s, f.stale)
+			doctor.CompleteStatus(diagnosing, a, &s, f.stale)
 			cancel()
 			if critical, warnings := report.CountWrong(s.Found); critical+warnings == 0 && s.MinIOMove == nil {
 				foundNothing = time.Now()
@@ -111,25 +111,6 @@ func (f *statusFlags) run(ctx context.Context, a *app.App) error {
 // diagnosisPause is how long --watch relies on a diagnosis that has found nothing. Each one connects to many servers.
 const diagnosisPause = 10 * time.Second
 
-// addDiagnosis completes the findings of a status. The leader cannot know whether clients on this machine are served,
-// so its status also gets the causes that this machine finds. With stale, only good news waits for that.
-func addDiagnosis(ctx context.Context, a *app.App, s *report.Status, stale bool) {
-	critical, warnings := report.CountWrong(s.Found)
-	isStaleBadNews := stale && critical+warnings > 0
-	if !s.IsFromLeader() || isStaleBadNews {
-		report.Complete(s.Found, a.Place())
-		return
-	}
-	readNothing := func(context.Context, *client.Client, bool) (struct{}, error) { return struct{}{}, nil }
-	r, d := doctor.Diagnose(ctx, doctor.Checkup{App: a}, readNothing)
-	if !r.IsCurrent && len(d.Causes) == 0 {
-		const what = "the leader has stopped answering this machine, so the cluster could not be checked"
-		d.Others = append(d.Others, advice.LeaderUnreachable.New("", what, advice.Show("look for the cause", "doctor")))
-	}
-	s.Found = report.FindingsOf(doctor.MergeFindings(a, d, s.Found))
-	s.MinIOMove = d.Move
-}
-
 // leaderWait is how long status waits for a leader; an election takes less time. After
 // that, it prints what one metaserver knows.
 const leaderWait = diagnosis.LeaderWait
@@ -139,7 +120,7 @@ func printReadStatus(ctx context.Context, a *app.App, c *client.Client, stale bo
 	if err != nil {
 		return err
 	}
-	addDiagnosis(ctx, a, &s, stale)
+	doctor.CompleteStatus(ctx, a, &s, stale)
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()

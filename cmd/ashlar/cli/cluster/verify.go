@@ -3,28 +3,17 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
-	"github.com/ashlar/ashlar/cmd/internal/app/terminal"
 	"github.com/ashlar/ashlar/cmd/internal/recovery/inventory"
-	"github.com/ashlar/ashlar/cmd/internal/report"
-	"github.com/ashlar/ashlar/internal/pacing/outage"
-	adminport "github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/pb"
 )
-
-// maxVerifyFindings bounds the findings that are listed; all are counted.
-const maxVerifyFindings = 1000
 
 // VerifyCommand makes `ashlar verify`.
 func VerifyCommand(a *app.App) *cobra.Command {
@@ -55,55 +44,10 @@ func VerifyCommand(a *app.App) *cobra.Command {
 }
 
 func verifyCluster(ctx context.Context, a *app.App, c *client.Client, read bool) error {
-	status, err := c.Status(ctx)
-	if err != nil {
+	out, err := inventory.VerifyCluster(ctx, a, c, read)
+	if out == nil {
 		return err
 	}
-	out := verifyResult{
-		Counts: map[inventory.Wrong]uint64{}, Findings: []inventory.Finding{}, Unasked: []uint32{},
-		LeftOut: []string{}, Scrub: report.SumScrubs(status.GetNodes()),
-	}
-	progress := a.Screen.ShowStatus("verify")
-	leftOut := func(node uint32, err error) {
-		out.Unasked = append(out.Unasked, node)
-		progress.Clear()
-		a.Screen.Notef("node %d is left out: %v", node, err)
-	}
-	nodes, err := openNodes(ctx, a, c, status, leftOut)
-	if err != nil {
-		return err
-	}
-	defer closeNodes(nodes)
-	var percent float64
-	v := inventory.Verifier{
-		Records: recordsOf(c),
-		Nodes:   nodes, Read: read,
-		Found: func(f inventory.Finding) {
-			if out.Counts[f.What]++; len(out.Findings) < maxVerifyFindings {
-				out.Findings = append(out.Findings, f)
-			}
-		},
-		Passed: func(h protocol.Hash) {
-			percent = 100 * float64(binary.BigEndian.Uint16(h[:])) / (1<<16 - 1)
-			progress.Setf("%.1f%% of the blocks compared with their files", percent)
-		},
-		LeftOut: func(node protocol.NodeID, err error) { leftOut(uint32(node), err) },
-	}
-	out.Sums, err = v.Run(ctx)
-	progress.Clear()
-	reportMismatchedShards(ctx, a, c, out.Findings)
-	if err != nil {
-		out.LeftOut = append(out.LeftOut, fmt.Sprintf("%.1f%% of the blocks", 100-percent), "the numbers of copies")
-	} else {
-		err = checkMetadata(ctx, a, progress, &out)
-	}
-	if progress.Clear(); err != nil {
-		out.LeftOut = append(out.LeftOut, metadataCheck)
-		if ctx.Err() != nil {
-			err = protocol.Errorf(protocol.Canceled, "verify was interrupted; run it again to check everything")
-		}
-	}
-	// Print partial results after a failure too, because they may have taken hours.
 	verdict := printVerified(a, out)
 	if err != nil && ctx.Err() == nil && protocol.KindOf(verdict) == protocol.Corrupt {
 		a.Screen.Notef("%v", err)
@@ -112,97 +56,7 @@ func verifyCluster(ctx context.Context, a *app.App, c *client.Client, read bool)
 	return cmp.Or(err, verdict)
 }
 
-// lateReportTimeout bounds the reports to the leader after an interruption.
-const lateReportTimeout = 5 * time.Second
-
-// reportMismatchedShards reports shards whose encoding differs from the one their parity was computed from. Neither the
-// scrub nor an inventory detects them.
-func reportMismatchedShards(ctx context.Context, a *app.App, c *client.Client, findings []inventory.Finding) {
-	if ctx.Err() != nil {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), lateReportTimeout)
-		defer cancel()
-	}
-	for _, f := range findings {
-		if f.What != inventory.OtherForm {
-			continue
-		}
-		if err := admin.New(c).ReportCopy(ctx, f.Hash, f.Node, protocol.HashMismatch); err != nil {
-			a.Screen.Notef("could not report the shards that do not match their parity to the leader; run verify again: %v", err)
-			return
-		}
-	}
-}
-
-// openNodes opens the blockservers of a cluster, and calls leftOut for each that does not respond. A command with
-// --retry-for first retries those that the leader can reach.
-func openNodes(
-	ctx context.Context, a *app.App, c *client.Client, status *pb.ClusterStatus, leftOut func(node uint32, err error),
-) (map[protocol.NodeID]inventory.Source, error) {
-	certificate, err := a.Trust()
-	if err != nil {
-		return nil, err
-	}
-	nodes := map[protocol.NodeID]inventory.Source{}
-	for _, n := range status.GetNodes() {
-		id := protocol.NodeID(n.GetNode())
-		err := outage.ForCluster(c).Do(ctx, func() error {
-			s, err := inventory.OpenNode(ctx, n.GetAddress(), id, certificate)
-			switch {
-			case err == nil:
-				nodes[id] = s
-			case outage.Limit(ctx) > 0 && n.GetReachable() && outage.IsTemporary(err):
-				return outage.Mark(err, outage.Transient)
-			}
-			return outage.Mark(err, outage.Permanent)
-		})
-		if ctx.Err() != nil {
-			closeNodes(nodes)
-			return nil, context.Cause(ctx)
-		} else if err != nil {
-			leftOut(n.GetNode(), err)
-		}
-	}
-	return nodes, nil
-}
-
-func closeNodes(nodes map[protocol.NodeID]inventory.Source) {
-	for _, s := range nodes {
-		_ = s.Close() // closes only connections
-	}
-}
-
-func recordsOf(c *client.Client) inventory.Records {
-	return func(ctx context.Context, after protocol.Hash) (*pb.BlockListAnswer, error) {
-		q := &pb.BlockListRequest{}
-		if !after.IsZero() {
-			q.After = after[:]
-		}
-		return admin.New(c).Blocks(ctx, q)
-	}
-}
-
-// checkMetadata has the leader recount its rows, and check their invariants.
-func checkMetadata(ctx context.Context, a *app.App, progress *terminal.Status, out *verifyResult) error {
-	leader, addr, err := a.ConnectLeader(ctx, "")
-	if err != nil {
-		return err
-	}
-	defer leader.Close()
-	r, err := leader.Check(ctx, addr, func(p adminport.CheckProgress) {
-		if p.Step == 0 {
-			progress.Setf("waiting for another check of the metadata")
-		} else {
-			progress.Setf("metadata, step %d of %d, %d rows read", p.Step, p.Steps, p.Rows)
-		}
-	})
-	if out.Drift, out.Broken = r.Drift, r.Broken; len(r.LeftOut) > 0 {
-		out.LeftOut = append(out.LeftOut, "the invariants after the violated one: "+strings.Join(r.LeftOut, ", "))
-	}
-	return err
-}
-
-func printVerified(a *app.App, v verifyResult) error {
+func printVerified(a *app.App, v *inventory.Verified) error {
 	if a.Screen.JSON {
 		if err := a.Screen.PrintJSON(v); err != nil {
 			return err

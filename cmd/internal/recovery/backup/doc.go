@@ -1,5 +1,5 @@
 // Package backup stores backups of a cluster's metadata in the cluster's own blocks. It
-// finds them again when only the folders of blockservers are left.
+// finds them again when only the folders of blockservers are left. [Write] makes the backup for a file instead.
 //
 // This package serves Ashlar's own servers. It is not part of the SDK.
 //

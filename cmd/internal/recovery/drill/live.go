@@ -2,11 +2,14 @@ package drill
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/recovery/inventory"
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -71,4 +74,21 @@ func (r *run) askForNewest(ctx context.Context) error {
 		}
 	}
 	return err
+}
+
+// OpenNodes returns the Sources of a running cluster: the nodes that respond.
+func OpenNodes(ctx context.Context, a *app.App, c *client.Client) ([]inventory.Source, error) {
+	status, err := c.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	last := error(protocol.Errorf(protocol.Unavailable, "the cluster has none"))
+	nodes, err := inventory.OpenNodes(ctx, a, c, status, func(node uint32, err error) {
+		a.Screen.Notef("node %d is left out, so its files count as lost: %v", node, err)
+		last = err
+	})
+	if err == nil && len(nodes) == 0 {
+		err = protocol.Errorf(protocol.KindOf(last), "no blockserver can be read; a drill needs running blockservers and an operator's login: %w", last)
+	}
+	return slices.Collect(maps.Values(nodes)), err
 }

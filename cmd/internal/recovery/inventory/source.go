@@ -48,6 +48,13 @@ type Source interface {
 	Close() error
 }
 
+// CloseAll closes sources that were only read, so that an error does not matter.
+func CloseAll(sources []Source) {
+	for _, s := range sources {
+		_ = s.Close()
+	}
+}
+
 // OpenFolders opens the data folders of blockservers that do not run. All folders of one node become one Source.
 // OpenFolders deletes nothing in them. keys open the encrypted ones.
 func OpenFolders(folders []string, keys atrest.Keys, logger *slog.Logger) (_ []Source, err error) {

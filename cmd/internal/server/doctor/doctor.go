@@ -275,3 +275,22 @@ func runInChild[T any](ctx context.Context, a *app.App, flag string, folders []s
 func InspectHere(ctx context.Context, a *app.App, folders []string) diagnosis.Machine {
 	return monitor.FindServer(folders, a.ServerMemories()...).InspectServer(ctx)
 }
+
+// CompleteStatus completes the findings of a status. The leader cannot know whether clients on this machine are served,
+// so its status also gets the causes that this machine finds. With stale, only good news waits for that.
+func CompleteStatus(ctx context.Context, a *app.App, s *report.Status, stale bool) {
+	critical, warnings := report.CountWrong(s.Found)
+	isStaleBadNews := stale && critical+warnings > 0
+	if !s.IsFromLeader() || isStaleBadNews {
+		report.Complete(s.Found, a.Place())
+		return
+	}
+	readNothing := func(context.Context, *client.Client, bool) (struct{}, error) { return struct{}{}, nil }
+	r, d := Diagnose(ctx, Checkup{App: a}, readNothing)
+	if !r.IsCurrent && len(d.Causes) == 0 {
+		const what = "the leader has stopped answering this machine, so the cluster could not be checked"
+		d.Others = append(d.Others, advice.LeaderUnreachable.New("", what, advice.Show("look for the cause", "doctor")))
+	}
+	s.Found = report.FindingsOf(MergeFindings(a, d, s.Found))
+	s.MinIOMove = d.Move
+}

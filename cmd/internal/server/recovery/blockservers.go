@@ -94,7 +94,7 @@ func FindReadableBackup(
 	ctx context.Context, cluster protocol.ID, addresses []string, certificate *trust.Source, after protocol.Version,
 ) (protocol.Manifest, bool) {
 	var open blockservers
-	defer func() { open.close() }()
+	defer func() { inventory.CloseAll(open) }()
 	for _, address := range addresses {
 		source := openInCluster(ctx, cluster, func(ctx context.Context) (inventory.Source, error) {
 			return inventory.OpenServer(ctx, address, certificate)
@@ -116,12 +116,6 @@ func (s Site) openOwnNodes() (open blockservers) {
 		d.GiveBlockLock()
 	}
 	return open
-}
-
-func (all blockservers) close() {
-	for _, source := range all {
-		_ = source.Close() // it was only read
-	}
 }
 
 func (all blockservers) findHighestSeen() (seen protocol.Version) {

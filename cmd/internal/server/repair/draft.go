@@ -35,7 +35,7 @@ func (rp *repairer) buildMetaFolder(ctx context.Context, x *examined, target *di
 	defer func() { err = errors.Join(err, draft.Close()) }()
 
 	blocks, unread := rp.openBlocks()
-	defer closeBlocks(blocks)
+	defer inventory.CloseAll(blocks)
 	search := findBackups(ctx, blocks)
 	fetched, err := rp.compareBackups(ctx, draft, search, scratch)
 	if fetched != nil {
@@ -141,12 +141,6 @@ func (rp *repairer) openBlocks() (sources []inventory.Source, failures []string)
 		sources = append(sources, s)
 	}
 	return sources, failures
-}
-
-func closeBlocks(sources []inventory.Source) {
-	for _, s := range sources {
-		_ = s.Close() // it was only read
-	}
 }
 
 // findBackups cannot fail, because a rebuild may need no backup. The result lists what could not be read.

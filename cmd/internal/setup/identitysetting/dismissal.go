@@ -41,3 +41,21 @@ func RevokeKeys(ctx context.Context, c *admin.Client, keys []*pb.KeyInfo, inUse 
 	}
 	return left, err
 }
+
+// ListKnownKeys returns the keys that a user has made for others, and with withOwn the user's own valid keys. The count
+// is that of WarnOfUnknownMakers.
+func ListKnownKeys(ctx context.Context, c *admin.Client, user *pb.Identity, withOwn bool) ([]*pb.KeyInfo, int, error) {
+	keys, unknown, err := c.KeysMadeBy(ctx, user.GetId())
+	if err != nil || !withOwn {
+		return keys, unknown, err
+	}
+	for key, err := range c.UserKeys(ctx, user.GetOwner(), user.GetName()) {
+		if err != nil {
+			return nil, 0, err
+		}
+		if !key.GetEnded() {
+			keys = append(keys, key)
+		}
+	}
+	return keys, unknown, nil
+}

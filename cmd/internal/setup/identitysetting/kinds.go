@@ -8,9 +8,14 @@ package identitysetting
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -118,4 +123,75 @@ func (k *Kind) FindMissing(values []Value) *Field {
 		}
 	}
 	return nil
+}
+
+// FindSessionHolder returns the user, role or provider that NAME or KIND/NAME stands for.
+func FindSessionHolder(ctx context.Context, c *admin.Client, owner, name string) (*pb.Identity, error) {
+	var found []*pb.Identity
+	for _, kind := range All {
+		if rest, hasKind := strings.CutPrefix(name, kind.Name()+"/"); hasKind && kind.HasSessions {
+			return kind.Find(ctx, c, owner, rest)
+		}
+	}
+	for _, kind := range All {
+		if !kind.HasSessions || identities.CheckName(kind.Kind, name) != nil {
+			continue
+		}
+		if x, err := kind.Find(ctx, c, owner, name); err == nil {
+			found = append(found, x)
+		} else if !errors.Is(err, client.ErrNotFound) {
+			return nil, err
+		}
+	}
+	switch len(found) {
+	case 0:
+		return nil, protocol.Errorf(protocol.NotFound, "no user, role or provider has the name %s; one of another owner needs --owner", protocol.Quote(name))
+	case 1:
+		return found[0], nil
+	}
+	return nil, protocol.Errorf(protocol.InvalidArgument, "a %s and a %s have this name; write %[1]s/%[3]s or %[2]s/%[3]s",
+		identities.KindName(found[0].GetKind()), identities.KindName(found[1].GetKind()), name)
+}
+
+// maxSetTries limits the retries of Set after a concurrent change to the identity.
+const maxSetTries = 10
+
+// Set changes an identity, and lists the differences. With keepsUsers, a provider keeps its users under a new issuer.
+func (k *Kind) Set(
+	ctx context.Context, c *admin.Client, owner, name string, values []Value, keepsUsers bool,
+) (resp *pb.IdentityPutAnswer, changes []Change, err error) {
+	for range maxSetTries {
+		if resp, changes, err = k.trySet(ctx, c, owner, name, values, keepsUsers); protocol.KindOf(err) != protocol.Changed {
+			break
+		}
+	}
+	return resp, changes, err
+}
+
+func (k *Kind) trySet(
+	ctx context.Context, c *admin.Client, owner, name string, values []Value, keepsUsers bool,
+) (*pb.IdentityPutAnswer, []Change, error) {
+	x, err := k.FindWithHint(ctx, c, owner, name)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, v := range values {
+		if item := v.FindAbsent(x); item != "" {
+			return nil, nil, protocol.Errorf(protocol.NotFound, "--%s: %s is not among the %s of the %s, which are: %s; nothing was changed",
+				v.Field.Undo, protocol.Quote(item), v.Field.Label, k.Name(), v.Field.Describe(x))
+		}
+	}
+	q, changes := Edit(x, values)
+	q.KeepUsers = keepsUsers
+	resp, err := c.PutIdentity(ctx, q)
+	return resp, changes, err
+}
+
+// FindWithHint is Find for a command, whose error says how to list the identities.
+func (k *Kind) FindWithHint(ctx context.Context, c *admin.Client, owner, name string) (*pb.Identity, error) {
+	x, err := k.Find(ctx, c, owner, name)
+	if errors.Is(err, client.ErrNotFound) {
+		err = app.WithHint(err, fmt.Sprintf("`ashlar %s list` shows them; one of another owner needs --owner", k.Name()))
+	}
+	return x, err
 }

@@ -1,10 +1,9 @@
-package access
+package server
 
 import (
 	"path/filepath"
 	"testing"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/integration/servers"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -18,7 +17,7 @@ func TestLoginWithFolder(t *testing.T) {
 	s := servers.StartMeta(t, metaserver.Config{Dir: dir, Bootstrap: true})
 	defer servers.Close(t, s)
 	for _, role := range []trust.Roles{trust.Client, trust.Admin} {
-		f, err := loginWithFolder(t.Context(), nil, s.AdminAddr(), role.String(), dir, cmdutil.KeyFlags{})
+		f, err := LoginWithFolder(t.Context(), s.AdminAddr(), role.String(), metaserver.Folder{Dir: dir})
 		if err != nil {
 			t.Fatal(err)
 		}
