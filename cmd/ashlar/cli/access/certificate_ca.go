@@ -36,11 +36,7 @@ func certificateCACommand(a *app.App) *cobra.Command {
 			for _, der := range authorities {
 				text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
 			}
-			if a.Screen.JSON {
-				return a.Screen.PrintJSON(map[string]string{"pem": string(text)})
-			}
-			a.Screen.Printf("%s", text)
-			return nil
+			return a.Screen.PrintResult(map[string]string{"pem": string(text)}, "%s", text)
 		},
 	}
 }

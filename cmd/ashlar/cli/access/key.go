@@ -375,9 +375,6 @@ func withKey(ctx context.Context, a *app.App, name string, fn func(ctx context.C
 }
 
 func printKey(a *app.App, k report.Key) error {
-	if a.Screen.JSON {
-		return a.Screen.PrintJSON(k)
-	}
 	rows := [][]string{{"id", k.ID}}
 	if k.Secret != "" {
 		rows = append(rows, []string{"secret", k.Secret})
@@ -398,7 +395,7 @@ func printKey(a *app.App, k report.Key) error {
 	if k.OldSecretEndsUnixMs > 0 {
 		rows = append(rows, []string{"old secret ends", dateText(k.OldSecretEndsUnixMs)})
 	}
-	return a.Screen.PrintTable(rows)
+	return a.Screen.PrintResultTable(k, rows)
 }
 
 // keyRightsText summarizes the grants and the policy of a key.

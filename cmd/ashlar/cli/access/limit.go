@@ -96,10 +96,7 @@ func setLimit(ctx context.Context, a *app.App, c *admin.Client, ref *pb.Identity
 	if identities.HasRate(limit) {
 		a.Screen.Notef("%s", identitysetting.RateLimitNote(ref))
 	}
-	if a.Screen.JSON {
-		return a.Screen.PrintJSON(shown)
-	}
-	return a.Screen.PrintTable([][]string{limitHeading(), shown.row()})
+	return a.Screen.PrintResultTable(shown, [][]string{limitHeading(), shown.row()})
 }
 
 func limitRemoveCommand(a *app.App) *cobra.Command {

@@ -69,11 +69,8 @@ func LoginCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if a.Screen.JSON {
-				return a.Screen.PrintJSON(map[string]any{"cluster": f.Cluster.String(), "endpoints": f.Servers.Client})
-			}
-			a.Screen.Printf("logged in to cluster %s\n", f.Cluster)
-			return nil
+			return a.Screen.PrintResult(map[string]any{"cluster": f.Cluster.String(), "endpoints": f.Servers.Client},
+				"logged in to cluster %s\n", f.Cluster)
 		},
 	}
 	cmd.Flags().StringVar(&token, "token", "", "join `token` of the role in --role")

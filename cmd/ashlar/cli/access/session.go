@@ -97,14 +97,11 @@ func pauseKeysCommand(a *app.App) *cobra.Command {
 			resp, err := cmdutil.CallAdmin(cmd.Context(), a, func(c *admin.Client) (*pb.IdentitySettingsAnswer, error) {
 				return c.IdentitySettings(cmd.Context(), q)
 			})
-			switch {
-			case err != nil:
+			if err != nil {
 				return err
-			case a.Screen.JSON:
-				return a.Screen.PrintJSON(map[string]uint64{"pause_keys_after_ms": resp.GetPauseKeysAfterMs()})
 			}
-			a.Screen.Printf("people's own keys pause %s after their last sign-in\n", text.Duration(time.Duration(resp.GetPauseKeysAfterMs())*time.Millisecond))
-			return nil
+			return a.Screen.PrintResult(map[string]uint64{"pause_keys_after_ms": resp.GetPauseKeysAfterMs()},
+				"people's own keys pause %s after their last sign-in\n", text.Duration(time.Duration(resp.GetPauseKeysAfterMs())*time.Millisecond))
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "the same as -o json")

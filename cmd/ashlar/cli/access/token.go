@@ -98,15 +98,12 @@ func tokenListCommand(a *app.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if a.Screen.JSON {
-					return a.Screen.PrintJSON(t.Tokens)
-				}
 				rows := [][]string{{"ID", "ROLE", "USED", "VALID UNTIL"}}
 				for _, one := range t.Tokens {
 					used := strconv.Itoa(one.Used) + " of " + strconv.Itoa(int(one.Uses))
 					rows = append(rows, []string{one.ID, one.Role, used, text.Time(one.Until.Local())})
 				}
-				return a.Screen.PrintTable(rows)
+				return a.Screen.PrintResultTable(t.Tokens, rows)
 			})
 		},
 	}

@@ -121,9 +121,6 @@ func statBlock(ctx context.Context, a *app.App, digits string) error {
 	if err != nil {
 		return err
 	}
-	if a.Screen.JSON {
-		return a.Screen.PrintJSON(s)
-	}
 	rows := [][]string{
 		{"hash", s.Hash.String()},
 		{"phase", s.Phase + ", " + text.Count(uint64(s.References), "reference")},
@@ -138,7 +135,7 @@ func statBlock(ctx context.Context, a *app.App, digits string) error {
 	if len(s.Pending) > 0 {
 		rows = append(rows, []string{"pending", fmt.Sprint(s.Pending)})
 	}
-	return a.Screen.PrintTable(rows)
+	return a.Screen.PrintResultTable(s, rows)
 }
 
 func copyRows(what string, list []client.BlockCopy) [][]string {

@@ -66,11 +66,8 @@ func backUpIntoBlocks(ctx context.Context, a *app.App) error {
 	if err != nil {
 		return err
 	}
-	if a.Screen.JSON {
-		return a.Screen.PrintJSON(map[string]any{"version": version.String()})
-	}
-	a.Screen.Printf("backed up the metadata of version %s into the cluster's blocks\n", version)
-	return nil
+	return a.Screen.PrintResult(map[string]any{"version": version.String()},
+		"backed up the metadata of version %s into the cluster's blocks\n", version)
 }
 
 func writeBackup(ctx context.Context, a *app.App, named, path string, plain bool) error {

@@ -54,13 +54,9 @@ func setUpgrade(ctx context.Context, a *app.App, c *client.Client, to pb.Upgrade
 			return err
 		}
 	}
-	if a.Screen.JSON {
-		return a.Screen.PrintJSON(report.UpgradeOf(status))
-	}
 	line := report.UpgradeOf(status).Text()
 	if to == pb.Upgrade_FINALIZING {
 		line = "finalized; the servers cannot go back to a release before " + release.Previous(status.GetFeatureLevel())
 	}
-	a.Screen.Printf("%s\n", line)
-	return nil
+	return a.Screen.PrintResult(report.UpgradeOf(status), "%s\n", line)
 }

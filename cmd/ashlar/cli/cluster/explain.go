@@ -71,10 +71,7 @@ func explainBlock(ctx context.Context, a *app.App, digits string, scan uint32) e
 		return err
 	}
 	e := report.ExplanationOf(resp)
-	if a.Screen.JSON {
-		return a.Screen.PrintJSON(e)
-	}
-	return a.Screen.PrintTable(explanationRows(e))
+	return a.Screen.PrintResultTable(e, explanationRows(e))
 }
 
 func explanationRows(e report.Explanation) [][]string {

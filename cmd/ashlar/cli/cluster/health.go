@@ -47,11 +47,7 @@ func HealthCommand(a *app.App) *cobra.Command {
 				// Docker health checks must fail with exit code 1, so return an untyped error, which maps to that code.
 				return errors.New(address + " is not " + state + ": " + protocol.AsError(err).Detail)
 			}
-			if a.Screen.JSON {
-				return a.Screen.PrintJSON(map[string]string{"address": address, "state": state})
-			}
-			a.Screen.Printf("%s is %s\n", address, state)
-			return nil
+			return a.Screen.PrintResult(map[string]string{"address": address, "state": state}, "%s is %s\n", address, state)
 		},
 	}
 	cmd.Flags().StringVar(&address, "address", "", "`address` of the S3 port (default: that of the server's settings, or 127.0.0.1:7480)")

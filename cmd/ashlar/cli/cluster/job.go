@@ -38,10 +38,7 @@ func jobListCommand(a *app.App) *cobra.Command {
 					return err
 				}
 				jobs := report.JobsOf(list)
-				if a.Screen.JSON {
-					return a.Screen.PrintJSON(jobs)
-				}
-				return a.Screen.PrintTable(jobRows(jobs))
+				return a.Screen.PrintResultTable(jobs, jobRows(jobs))
 			})
 		},
 	}
@@ -83,9 +80,6 @@ func jobShowCommand(a *app.App) *cobra.Command {
 }
 
 func printJob(a *app.App, j report.Job) error {
-	if a.Screen.JSON {
-		return a.Screen.PrintJSON(j)
-	}
 	rows := [][]string{
 		{"job", j.ID + ", " + j.Kind + ", " + j.About},
 		{"state", j.State},
@@ -96,7 +90,7 @@ func printJob(a *app.App, j report.Job) error {
 	} else {
 		rows = append(rows, []string{"ended", cmdutil.TimeText(j.EndedUnixMs)})
 	}
-	return a.Screen.PrintTable(rows)
+	return a.Screen.PrintResultTable(j, rows)
 }
 
 func jobCancelCommand(a *app.App) *cobra.Command {
@@ -112,11 +106,7 @@ func jobCancelCommand(a *app.App) *cobra.Command {
 				if err := c.CancelJob(ctx, args[0]); err != nil {
 					return err
 				}
-				if a.Screen.JSON {
-					return a.Screen.PrintJSON(map[string]any{"id": args[0], "canceled": true})
-				}
-				a.Screen.Printf("canceled job %s\n", args[0])
-				return nil
+				return a.Screen.PrintResult(map[string]any{"id": args[0], "canceled": true}, "canceled job %s\n", args[0])
 			})
 		},
 	}

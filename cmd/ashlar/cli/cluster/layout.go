@@ -187,9 +187,6 @@ func layoutHistoryCommand(a *app.App) *cobra.Command {
 					return err
 				}
 				layouts := report.LayoutsOf(list)
-				if a.Screen.JSON {
-					return a.Screen.PrintJSON(layouts)
-				}
 				rows := [][]string{{"VERSION", "STATE", "APPLIED", "CHANGES", "REASON"}}
 				for _, l := range layouts {
 					rows = append(rows, []string{
@@ -197,7 +194,7 @@ func layoutHistoryCommand(a *app.App) *cobra.Command {
 						cmdutil.TextOrDash(layoutChangesText(l.Changes)), cmdutil.TextOrDash(l.Reason),
 					})
 				}
-				return a.Screen.PrintTable(rows)
+				return a.Screen.PrintResultTable(layouts, rows)
 			})
 		},
 	}

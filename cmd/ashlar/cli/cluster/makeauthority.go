@@ -21,11 +21,8 @@ func clusterMakeAuthorityCommand(a *app.App) *cobra.Command {
 				if err := c.MakeAuthority(ctx, addr); err != nil {
 					return err
 				}
-				if a.Screen.JSON {
-					return a.Screen.PrintJSON(map[string]string{"admin_address": addr})
-				}
-				a.Screen.Printf("created the CA on the metaserver at %s; restart it with --insecure, then make it the leader again\n", addr)
-				return nil
+				return a.Screen.PrintResult(map[string]string{"admin_address": addr},
+					"created the CA on the metaserver at %s; restart it with --insecure, then make it the leader again\n", addr)
 			})
 		},
 	}

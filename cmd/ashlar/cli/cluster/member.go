@@ -54,9 +54,6 @@ func memberListCommand(a *app.App) *cobra.Command {
 }
 
 func printMembers(a *app.App, members []report.Metaserver) error {
-	if a.Screen.JSON {
-		return a.Screen.PrintJSON(members)
-	}
 	table := [][]string{{"ID", "ROLE", "CLIENTS", "RAFT", "ADMIN", "MACHINE"}}
 	for _, m := range members {
 		table = append(table, []string{
@@ -69,7 +66,7 @@ func printMembers(a *app.App, members []report.Metaserver) error {
 			table[i] = row[:len(row)-1]
 		}
 	}
-	return a.Screen.PrintTable(table)
+	return a.Screen.PrintResultTable(members, table)
 }
 
 // memberIDLength is the length of a complete id.
@@ -169,11 +166,8 @@ func memberTransferCommand(a *app.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if a.Screen.JSON {
-					return a.Screen.PrintJSON(map[string]string{"from": resp.GetFrom(), "leader": resp.GetLeader()})
-				}
-				a.Screen.Printf("metaserver %s is the leader now\n", cmdutil.TextOrDash(resp.GetLeader()))
-				return nil
+				return a.Screen.PrintResult(map[string]string{"from": resp.GetFrom(), "leader": resp.GetLeader()},
+					"metaserver %s is the leader now\n", cmdutil.TextOrDash(resp.GetLeader()))
 			})
 		},
 	}

@@ -75,9 +75,6 @@ func nodeListCommand(a *app.App) *cobra.Command {
 }
 
 func printNodes(a *app.App, nodes []report.Node, folders fleet.Folders) error {
-	if a.Screen.JSON {
-		return a.Screen.PrintJSON(nodes)
-	}
 	rows := [][]string{{"NODE", "ADDRESS", "ZONE", "STATE", "ANSWERS", "COPIES", "COMMITTED", "USED", "FREE", "CAPACITY", "FOLDER", "WAITS FOR"}}
 	for _, n := range nodes {
 		rows = append(rows, []string{
@@ -86,7 +83,7 @@ func printNodes(a *app.App, nodes []report.Node, folders fleet.Folders) error {
 			text.Size(n.UsedBytes), text.Size(n.FreeBytes), text.Size(n.CapacityBytes), folders.Summarize(n.Node), cmdutil.TextOrDash(n.WaitsFor),
 		})
 	}
-	return a.Screen.PrintTable(addMachineColumn(rows, nodes))
+	return a.Screen.PrintResultTable(nodes, addMachineColumn(rows, nodes))
 }
 
 // addMachineColumn puts the machines of the nodes after their zones, unless each machine is named after its zone.

@@ -39,11 +39,7 @@ func acceptDisks(a *app.App, cmd *cobra.Command, run func(context.Context, *app.
 // printDisk prints the disk in this state, or else the sentence.
 func printDisk(a *app.App, d *fleet.Disk, state, format string, args ...any) error {
 	d.Now.State = state
-	if a.Screen.JSON {
-		return a.Screen.PrintJSON(d.Now)
-	}
-	a.Screen.Printf(format+"\n", args...)
-	return nil
+	return a.Screen.PrintResult(d.Now, format+"\n", args...)
 }
 
 func drainDisk(ctx context.Context, a *app.App, d *fleet.Disk, wait bool) error {

@@ -71,10 +71,8 @@ func changeNodeSettings(ctx context.Context, a *app.App, q *pb.WorkSetRequest, c
 		return err
 	}
 	w := report.WorkSettingsOf(s)
-	if a.Screen.JSON {
-		return a.Screen.PrintJSON(map[string]any{"down_after_ms": w.DownAfterMs, "away_after_ms": w.AwayAfterMs, "auto_layout": w.AutoLayout})
-	}
-	return a.Screen.PrintTable([][]string{
+	document := map[string]any{"down_after_ms": w.DownAfterMs, "away_after_ms": w.AwayAfterMs, "auto_layout": w.AutoLayout}
+	return a.Screen.PrintResultTable(document, [][]string{
 		{"down after", text.Duration(time.Duration(w.DownAfterMs) * time.Millisecond)},
 		{"away after", text.Duration(time.Duration(w.AwayAfterMs) * time.Millisecond)},
 		{"auto layout", cmdutil.YesNo(w.AutoLayout)},

@@ -40,9 +40,6 @@ func SalvageCommand(a *app.App) *cobra.Command {
 }
 
 func printSalvaged(a *app.App, s inventory.Salvaged) error {
-	if a.Screen.JSON {
-		return a.Screen.PrintJSON(s)
-	}
 	salvaged := text.Count(s.Salvaged, "block") + " computed from parity and stored"
 	if s.DryRun {
 		salvaged = text.Count(s.Salvaged, "block") + " computed from parity; nothing was stored"
@@ -51,7 +48,7 @@ func printSalvaged(a *app.App, s inventory.Salvaged) error {
 	if s.Lost > 0 {
 		lost += "; when the missing nodes are removed, `ashlar scrub damaged` lists their objects"
 	}
-	return a.Screen.PrintTable([][]string{
+	return a.Screen.PrintResultTable(s, [][]string{
 		{"salvaged", salvaged},
 		{"in stripes", text.Count(s.Decodable, "block") + " without a file, which the cluster rebuilds by itself"},
 		{"lost", lost},

@@ -121,10 +121,6 @@ func changeScrub(ctx context.Context, a *app.App, q *pb.ScrubRequest, done strin
 		if err != nil {
 			return err
 		}
-		if a.Screen.JSON {
-			return a.Screen.PrintJSON(map[string]int{"told": told})
-		}
-		a.Screen.Printf("%s on %s\n", done, text.Count(uint64(told), "blockserver"))
-		return nil
+		return a.Screen.PrintResult(map[string]int{"told": told}, "%s on %s\n", done, text.Count(uint64(told), "blockserver"))
 	})
 }

@@ -102,6 +102,23 @@ func (s *Screen) Printf(format string, args ...any) {
 	}
 }
 
+// PrintResult prints document with -o json, and else the text, as Printf does.
+func (s *Screen) PrintResult(document any, format string, args ...any) error {
+	if s.JSON {
+		return s.PrintJSON(document)
+	}
+	s.Printf(format, args...)
+	return nil
+}
+
+// PrintResultTable prints document with -o json, and else the rows.
+func (s *Screen) PrintResultTable(document any, rows [][]string) error {
+	if s.JSON {
+		return s.PrintJSON(document)
+	}
+	return s.PrintTable(rows)
+}
+
 // ClearPage clears the terminal and moves to its top. It returns false if results do not
 // go to a terminal.
 func (s *Screen) ClearPage() bool {
