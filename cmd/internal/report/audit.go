@@ -264,7 +264,7 @@ func AuditOf(r *pb.AuditRow) Audit {
 		out.Settings = append(out.Settings, AuditSetting{Name: s.GetName(), Before: s.GetBefore(), After: s.GetAfter()})
 	}
 	if len(r.GetChanges()) > 0 {
-		out.Changes = changesFromWire(r.GetChanges())
+		out.Changes = ChangesOf(r.GetChanges())
 	}
 	if r.GetUpto() != nil {
 		out.Upto = versionText(r.GetUpto())

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -144,7 +145,19 @@ var changeKinds = map[pb.NodeChange_Kind]string{
 	pb.NodeChange_ZONE: "zone",
 }
 
-func changesFromWire(list []*pb.NodeChange) []Change {
+// Text returns the change as a flag of `ashlar layout plan`, without the dashes.
+func (c Change) Text() string {
+	switch c.Kind {
+	case "weight":
+		return fmt.Sprintf("weight %d=%d", c.Node, c.Weight)
+	case "zone":
+		return fmt.Sprintf("zone %d=%s", c.Node, c.Zone)
+	}
+	return fmt.Sprintf("%s %d", c.Kind, c.Node)
+}
+
+// ChangesOf converts changes of the layout from the wire format.
+func ChangesOf(list []*pb.NodeChange) []Change {
 	out := make([]Change, 0, len(list))
 	for _, c := range list {
 		out = append(out, Change{Node: c.GetNode(), Kind: changeKinds[c.GetKind()], Weight: c.GetWeight(), Zone: c.GetZone()})
@@ -182,7 +195,7 @@ type Share struct {
 func LayoutPlanOf(a *pb.LayoutPlanAnswer) LayoutPlan {
 	p := LayoutPlan{
 		LayoutVersion: a.GetLayoutVersion(), TableDigest: hex.EncodeToString(a.GetTableDigest()),
-		Changes: changesFromWire(a.GetChanges()), Shares: []Share{},
+		Changes: ChangesOf(a.GetChanges()), Shares: []Share{},
 		MovedPlaces: a.GetMovedPlaces(), LeastPlaces: a.GetLeastPlaces(), MovedBlocks: a.GetMovedBlocks(), MovedBytes: a.GetMovedBytes(),
 		Redundancy: a.GetRedundancy(), Zones: a.GetZones(), Risks: append([]string{}, a.GetRisks()...),
 	}
@@ -213,7 +226,7 @@ func LayoutsOf(list []*pb.LayoutEvent) []Layout {
 	out := make([]Layout, 0, len(list))
 	for _, e := range list {
 		l := Layout{
-			LayoutVersion: e.GetLayoutVersion(), State: e.GetState(), Reason: e.GetReason(), Changes: changesFromWire(e.GetChanges()),
+			LayoutVersion: e.GetLayoutVersion(), State: e.GetState(), Reason: e.GetReason(), Changes: ChangesOf(e.GetChanges()),
 			AppliedUnixMs: e.GetAppliedUnixMs(), Applied: versionText(e.GetApplied()),
 		}
 		if e.GetRetired() != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/terminal"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/location"
@@ -62,12 +63,7 @@ func AuditCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			c, err := a.OpenClient(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			return printAudit(cmd, a, c, filter)
+			return cmdutil.WithClient(cmd, a, func(c *client.Client) error { return printAudit(cmd, a, c, filter) })
 		},
 	}
 	cmd.Flags().StringVar(&f.hash, "hash", "", "only rows about the block with this `hash`, or at least its first 12 digits")

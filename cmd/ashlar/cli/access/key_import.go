@@ -65,9 +65,7 @@ func importKey(ctx context.Context, a *app.App, c *admin.Client, q *pb.KeyImport
 		a.Screen.Notef("the key is imported already; nothing was changed")
 	default:
 		noteDroppedGrants(a, resp)
-		if warning := apply.WarnOfSecret(q.GetId(), q.GetSecret()); warning != "" {
-			a.Screen.Notef("ashlar: warning: %s", warning)
-		}
+		a.Screen.Warn(apply.WarnOfSecret(q.GetId(), q.GetSecret()))
 	}
 	return printKey(a, report.KeyOf(resp.GetKey(), ""))
 }

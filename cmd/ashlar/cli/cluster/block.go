@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/terminal"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/localfs"
@@ -35,14 +36,12 @@ func BlockCommand(a *app.App) *cobra.Command {
 		&cobra.Command{
 			Use: "get HASH [FILE|-]", Example: "  ashlar block get 7dbfe26f845c notes.txt",
 			Short: "Read one block, to standard output by default", Args: cobra.RangeArgs(1, 2),
-			RunE: func(cmd *cobra.Command, args []string) error {
-				return getBlock(cmd.Context(), a, args[0], append(args, "-")[1])
-			},
+			RunE: runForBlock(a, getBlock),
 		},
 		&cobra.Command{
 			Use: "stat HASH", Example: "  ashlar block stat 7dbfe26f845c",
 			Short: "Show the state, references and copies of one block", Args: cobra.ExactArgs(1),
-			RunE: func(cmd *cobra.Command, args []string) error { return statBlock(cmd.Context(), a, args[0]) },
+			RunE: runForBlock(a, statBlock),
 		},
 		blockCatCommand(a),
 	)
@@ -83,40 +82,33 @@ func putBlock(ctx context.Context, a *app.App, from string) error {
 	return nil
 }
 
-func getBlock(ctx context.Context, a *app.App, digits, to string) error {
-	hash, err := query.CompleteHash(ctx, a, digits)
-	if err != nil {
-		return err
+// runForBlock makes the RunE of a command whose first argument is a hash. run gets the other arguments.
+func runForBlock(a *app.App, run func(context.Context, *app.App, *client.Client, protocol.Hash, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		hash, err := query.CompleteHash(cmd.Context(), a, args[0])
+		if err != nil {
+			return err
+		}
+		return cmdutil.WithClient(cmd, a, func(c *client.Client) error { return run(cmd.Context(), a, c, hash, args[1:]) })
 	}
-	c, err := a.OpenClient(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+}
+
+func getBlock(ctx context.Context, a *app.App, c *client.Client, hash protocol.Hash, to []string) error {
 	plain, err := c.GetBlock(ctx, hash)
 	if err != nil {
 		return err
 	}
-	if to == "-" {
+	if len(to) == 0 || to[0] == "-" {
 		_, err = a.Out.Write(plain)
 		return err
 	}
-	return localfs.SaveFile(to, localfs.Item{}, false, func(w io.Writer) error {
+	return localfs.SaveFile(to[0], localfs.Item{}, false, func(w io.Writer) error {
 		_, err := w.Write(plain)
 		return err
 	})
 }
 
-func statBlock(ctx context.Context, a *app.App, digits string) error {
-	hash, err := query.CompleteHash(ctx, a, digits)
-	if err != nil {
-		return err
-	}
-	c, err := a.OpenClient(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func statBlock(ctx context.Context, a *app.App, c *client.Client, hash protocol.Hash, _ []string) error {
 	s, err := c.StatBlock(ctx, hash)
 	if err != nil {
 		return err

@@ -1,8 +1,12 @@
 package cluster
 
 import (
+	"context"
+
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 )
 
@@ -19,4 +23,16 @@ func Command(a *app.App) *cobra.Command {
 		clusterRecoveryKeyCommand(a), clusterStartGenerationCommand(a), clusterBreakGlassCommand(a), clusterMakeAuthorityCommand(a),
 	)
 	return cmd
+}
+
+// runWithClient makes the RunE of a command that begins by opening a client.
+func runWithClient(a *app.App, run func(ctx context.Context, c *client.Client, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		return a.WithClient(cmd.Context(), func(c *client.Client) error { return run(cmd.Context(), c, args) })
+	}
+}
+
+// runWithAdmin is runWithClient for an operator's requests.
+func runWithAdmin(a *app.App, run func(ctx context.Context, c *admin.Client, args []string) error) func(*cobra.Command, []string) error {
+	return runWithClient(a, func(ctx context.Context, c *client.Client, args []string) error { return run(ctx, admin.New(c), args) })
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/terminal"
 	"github.com/ashlar/ashlar/cmd/internal/recovery/backup"
@@ -40,7 +42,7 @@ func clusterBackupCommand(a *app.App) *cobra.Command {
 				return protocol.Errorf(protocol.InvalidArgument, "say where the backup goes: either a FILE, or --into-blocks")
 			}
 			if intoBlocks {
-				return backUpIntoBlocks(cmd.Context(), a)
+				return cmdutil.WithClient(cmd, a, func(c *client.Client) error { return backUpIntoBlocks(cmd.Context(), a, c) })
 			}
 			if err := writeBackup(cmd.Context(), a, named, args[0], plain); err != nil {
 				return err
@@ -56,12 +58,7 @@ func clusterBackupCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-func backUpIntoBlocks(ctx context.Context, a *app.App) error {
-	c, err := a.OpenClient(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func backUpIntoBlocks(ctx context.Context, a *app.App, c *client.Client) error {
 	version, err := backup.Await(ctx, c)
 	if err != nil {
 		return err

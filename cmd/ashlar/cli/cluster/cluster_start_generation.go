@@ -7,7 +7,6 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
-	"github.com/ashlar/ashlar/cmd/internal/app/config"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -54,9 +53,7 @@ func clusterStartGenerationCommand(a *app.App) *cobra.Command {
 				return protocol.Errorf(protocol.InvalidArgument,
 					"nothing was changed; read what this command does, and confirm it with --yes.\n\n%s", generationHelp)
 			}
-			if config.IsGiven(cmd, "if-met") {
-				q.IfMet = &met
-			}
+			q.IfMet = ifGiven(cmd, "if-met", met)
 			return startGeneration(cmd.Context(), a, named, q)
 		},
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
-	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/cmd/internal/setup/rollout"
@@ -26,9 +25,7 @@ func clusterUpgradeCommand(a *app.App) *cobra.Command {
 	add := func(name string, to pb.Upgrade_State, short, long string) {
 		cmd.AddCommand(&cobra.Command{
 			Use: name, Short: short, Long: long, Example: "  ashlar cluster upgrade " + name, Args: cobra.NoArgs,
-			RunE: func(cmd *cobra.Command, _ []string) error {
-				return cmdutil.WithClient(cmd, a, func(c *client.Client) error { return setUpgrade(cmd.Context(), a, c, to) })
-			},
+			RunE: runWithClient(a, func(ctx context.Context, c *client.Client, _ []string) error { return setUpgrade(ctx, a, c, to) }),
 		})
 	}
 	add("finalize", pb.Upgrade_FINALIZING, "Turn on the features of the new release, and give up the way back",

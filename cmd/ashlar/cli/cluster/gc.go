@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
@@ -41,7 +42,7 @@ func GCCommand(a *app.App) *cobra.Command {
 	cmd.AddCommand(
 		&cobra.Command{
 			Use: "status", Example: "  ashlar gc status", Short: "Count the garbage and show what it is waiting for", Args: cobra.NoArgs,
-			RunE: func(cmd *cobra.Command, _ []string) error { return printGCStatus(cmd.Context(), a) },
+			RunE: runWithClient(a, func(ctx context.Context, c *client.Client, _ []string) error { return printGCStatus(ctx, a, c) }),
 		},
 		gcPlanCommand(a),
 		gcRunCommand(a),
@@ -84,16 +85,10 @@ func gcSetCommand(a *app.App) *cobra.Command {
 			if q.RecodeWithinMs, err = parseCodeWait(cmd, "recode-within"); err != nil {
 				return err
 			}
-			if config.IsGiven(cmd, "grace") {
-				if grace < 0 {
-					return protocol.Errorf(protocol.InvalidArgument, "--grace must not be negative; give a time such as 1h")
-				}
-				ms := uint64(grace.Milliseconds())
-				q.GraceMs = &ms
+			if q.GraceMs, err = parseMilliseconds(cmd, "grace", grace, "1h"); err != nil {
+				return err
 			}
-			if config.IsGiven(cmd, "tranquility") {
-				q.TranquilityPercent = &tranquility
-			}
+			q.TranquilityPercent = ifGiven(cmd, "tranquility", tranquility)
 			if config.IsGiven(cmd, "yield") {
 				on, err := bucketsetting.ParseSwitch(yields)
 				if err != nil {
@@ -101,12 +96,8 @@ func gcSetCommand(a *app.App) *cobra.Command {
 				}
 				q.NeverYields = new(!on)
 			}
-			if config.IsGiven(cmd, "orders-per-node") {
-				q.OrdersPerNode = &orders
-			}
-			if config.IsGiven(cmd, "audit-rows") {
-				q.AuditKeepRows = &audit
-			}
+			q.OrdersPerNode = ifGiven(cmd, "orders-per-node", orders)
+			q.AuditKeepRows = ifGiven(cmd, "audit-rows", audit)
 			return cmdutil.ChangeWorkSettings(cmd.Context(), a, q)
 		},
 	}
@@ -127,14 +118,14 @@ func gcRunCommand(a *app.App) *cobra.Command {
 			"deletes that have failed and wait for their next attempt. Each run skips the wait for a limited\n" +
 			"number of blocks, so run it again for more. If they wait for a backup of the metadata, the leader\n" +
 			"starts one now.",
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: runWithAdmin(a, func(ctx context.Context, c *admin.Client, _ []string) error {
 			for _, class := range []uint32{state.ClassCondemn, state.ClassDelete, state.ClassReap} {
-				if err := retryWork(cmd.Context(), a, &pb.WorkRetryRequest{Class: class}); err != nil {
+				if err := c.RetryWork(ctx, &pb.WorkRetryRequest{Class: class}); err != nil {
 					return err
 				}
 			}
 			return printRetried(a, "ashlar gc status", "condemn", "delete", "reap")
-		},
+		}),
 	}
 }
 
@@ -148,33 +139,26 @@ func printRetried(a *app.App, look string, classes ...string) error {
 	return nil
 }
 
-func retryWork(ctx context.Context, a *app.App, q *pb.WorkRetryRequest) error {
-	return cmdutil.WithAdmin(ctx, a, func(ctx context.Context, c *admin.Client) error { return c.RetryWork(ctx, q) })
-}
-
 func gcPlanCommand(a *app.App) *cobra.Command {
 	var limit uint32
 	cmd := &cobra.Command{
 		Use: "plan", Example: "  ashlar gc plan", Short: "Show what the leader would do next, without doing it", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			resp, err := cmdutil.CallAdmin(cmd.Context(), a, func(c *admin.Client) (*pb.WorkPlanAnswer, error) {
-				return c.PlanWork(cmd.Context(), limit)
-			})
+		RunE: runWithAdmin(a, func(ctx context.Context, c *admin.Client, _ []string) error {
+			resp, err := c.PlanWork(ctx, limit)
 			if err != nil {
 				return err
 			}
-			p := report.PlanOf(resp)
-			if a.Screen.JSON {
-				return a.Screen.PrintJSON(p)
-			}
-			return printWorkPlan(a, p)
-		},
+			return printWorkPlan(a, report.PlanOf(resp))
+		}),
 	}
 	cmd.Flags().Uint32Var(&limit, "limit", 0, "list at most this many `steps` (default 100)")
 	return cmd
 }
 
 func printWorkPlan(a *app.App, p report.Plan) error {
+	if a.Screen.JSON {
+		return a.Screen.PrintJSON(p)
+	}
 	for _, s := range p.Steps {
 		a.Screen.Printf("%s\n", s)
 	}
@@ -205,12 +189,7 @@ func printWaiting(a *app.App, list []report.Waiting) error {
 	return a.Screen.PrintTable(rows)
 }
 
-func printGCStatus(ctx context.Context, a *app.App) error {
-	c, err := a.OpenClient(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func printGCStatus(ctx context.Context, a *app.App, c *client.Client) error {
 	status, err := c.Status(ctx)
 	if err != nil {
 		return err
@@ -254,4 +233,20 @@ func printGCStatus(ctx context.Context, a *app.App) error {
 		return err
 	}
 	return printWaiting(a, p.Waiting)
+}
+
+// ifGiven returns value if its flag is given, and else nil.
+func ifGiven[T any](cmd *cobra.Command, flag string, value T) *T {
+	if !config.IsGiven(cmd, flag) {
+		return nil
+	}
+	return &value
+}
+
+// parseMilliseconds is ifGiven for a duration, which must not be negative. example ends the error.
+func parseMilliseconds(cmd *cobra.Command, flag string, d time.Duration, example string) (*uint64, error) {
+	if d < 0 {
+		return nil, protocol.Errorf(protocol.InvalidArgument, "--%s must not be negative; give a time such as %s", flag, example)
+	}
+	return ifGiven(cmd, flag, uint64(d.Milliseconds())), nil
 }

@@ -31,16 +31,14 @@ func jobListCommand(a *app.App) *cobra.Command {
 	var ended bool
 	cmd := &cobra.Command{
 		Use: "list", Example: "  ashlar job list --ended", Short: "List running jobs", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
-				list, err := c.Jobs(ctx, ended)
-				if err != nil {
-					return err
-				}
-				jobs := report.JobsOf(list)
-				return a.Screen.PrintResultTable(jobs, jobRows(jobs))
-			})
-		},
+		RunE: runWithAdmin(a, func(ctx context.Context, c *admin.Client, _ []string) error {
+			list, err := c.Jobs(ctx, ended)
+			if err != nil {
+				return err
+			}
+			jobs := report.JobsOf(list)
+			return a.Screen.PrintResultTable(jobs, jobRows(jobs))
+		}),
 	}
 	cmd.Flags().BoolVar(&ended, "ended", false, "also list jobs that have finished or were canceled recently")
 	return cmd
@@ -62,20 +60,18 @@ func jobRows(jobs []report.Job) [][]string {
 func jobShowCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "show ID", Example: "  ashlar job show drain-2", Short: "Show one job", Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
-				list, err := c.Jobs(ctx, true)
-				if err != nil {
-					return err
+		RunE: runWithAdmin(a, func(ctx context.Context, c *admin.Client, args []string) error {
+			list, err := c.Jobs(ctx, true)
+			if err != nil {
+				return err
+			}
+			for _, j := range report.JobsOf(list) {
+				if j.ID == args[0] {
+					return printJob(a, j)
 				}
-				for _, j := range report.JobsOf(list) {
-					if j.ID == args[0] {
-						return printJob(a, j)
-					}
-				}
-				return protocol.Errorf(protocol.NotFound, "there is no job %s; `ashlar job list --ended` lists all jobs", protocol.Quote(args[0]))
-			})
-		},
+			}
+			return protocol.Errorf(protocol.NotFound, "there is no job %s; `ashlar job list --ended` lists all jobs", protocol.Quote(args[0]))
+		}),
 	}
 }
 
@@ -101,13 +97,11 @@ func jobCancelCommand(a *app.App) *cobra.Command {
 			"accepts blocks again. A canceled delete, copy or move stops, but what it has done stays done.\n" +
 			"A canceled fork stays incomplete. Only operators cancel jobs, but a key can also cancel a fork that\n" +
 			"it may start, or one of a bucket whose snapshots it may delete.",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
-				if err := c.CancelJob(ctx, args[0]); err != nil {
-					return err
-				}
-				return a.Screen.PrintResult(map[string]any{"id": args[0], "canceled": true}, "canceled job %s\n", args[0])
-			})
-		},
+		RunE: runWithAdmin(a, func(ctx context.Context, c *admin.Client, args []string) error {
+			if err := c.CancelJob(ctx, args[0]); err != nil {
+				return err
+			}
+			return a.Screen.PrintResult(map[string]any{"id": args[0], "canceled": true}, "canceled job %s\n", args[0])
+		}),
 	}
 }

@@ -35,19 +35,17 @@ func LayoutCommand(a *app.App) *cobra.Command {
 func layoutShowCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "show", Example: "  ashlar layout show", Short: "Show the current layout and the share of each node", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
-				layouts, err := c.Layouts(ctx)
-				if err != nil {
-					return err
-				}
-				list, err := c.Nodes(ctx, false, false)
-				if err != nil {
-					return err
-				}
-				return printLayout(a, report.LayoutsOf(layouts), report.NodesOf(list))
-			})
-		},
+		RunE: runWithAdmin(a, func(ctx context.Context, c *admin.Client, _ []string) error {
+			layouts, err := c.Layouts(ctx)
+			if err != nil {
+				return err
+			}
+			list, err := c.Nodes(ctx, false, false)
+			if err != nil {
+				return err
+			}
+			return printLayout(a, report.LayoutsOf(layouts), report.NodesOf(list))
+		}),
 	}
 }
 
@@ -180,23 +178,21 @@ func layoutHistoryCommand(a *app.App) *cobra.Command {
 		Use: "history", Example: "  ashlar layout history", Short: "List the current and older layouts, newest first", Args: cobra.NoArgs,
 		Long: "history lists all layouts, newest first. A layout is retired when no block is placed by it any\n" +
 			"more.",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
-				list, err := c.Layouts(ctx)
-				if err != nil {
-					return err
-				}
-				layouts := report.LayoutsOf(list)
-				rows := [][]string{{"VERSION", "STATE", "APPLIED", "CHANGES", "REASON"}}
-				for _, l := range layouts {
-					rows = append(rows, []string{
-						fmt.Sprint(l.LayoutVersion), l.State, cmdutil.TimeText(l.AppliedUnixMs),
-						cmdutil.TextOrDash(layoutChangesText(l.Changes)), cmdutil.TextOrDash(l.Reason),
-					})
-				}
-				return a.Screen.PrintResultTable(layouts, rows)
-			})
-		},
+		RunE: runWithAdmin(a, func(ctx context.Context, c *admin.Client, _ []string) error {
+			list, err := c.Layouts(ctx)
+			if err != nil {
+				return err
+			}
+			layouts := report.LayoutsOf(list)
+			rows := [][]string{{"VERSION", "STATE", "APPLIED", "CHANGES", "REASON"}}
+			for _, l := range layouts {
+				rows = append(rows, []string{
+					fmt.Sprint(l.LayoutVersion), l.State, cmdutil.TimeText(l.AppliedUnixMs),
+					cmdutil.TextOrDash(layoutChangesText(l.Changes)), cmdutil.TextOrDash(l.Reason),
+				})
+			}
+			return a.Screen.PrintResultTable(layouts, rows)
+		}),
 	}
 }
 

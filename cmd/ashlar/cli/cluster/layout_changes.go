@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 	"unicode"
@@ -82,37 +81,18 @@ func parseWeight(input string) (uint64, error) {
 
 // formatLayoutFlags returns the changes as flags, for the command that the user should run next. They have the numbers of
 // the nodes, because a name may stand for another node by then.
-func formatLayoutFlags(list []*pb.NodeChange) string {
-	var b strings.Builder
-	for _, c := range list {
-		switch c.GetKind() {
-		case pb.NodeChange_ADD:
-			fmt.Fprintf(&b, " --add %d", c.GetNode())
-		case pb.NodeChange_DRAIN:
-			fmt.Fprintf(&b, " --drain %d", c.GetNode())
-		case pb.NodeChange_CANCEL_DRAIN:
-			fmt.Fprintf(&b, " --cancel-drain %d", c.GetNode())
-		case pb.NodeChange_WEIGHT:
-			fmt.Fprintf(&b, " --weight %d=%d", c.GetNode(), c.GetWeight())
-		case pb.NodeChange_ZONE:
-			fmt.Fprintf(&b, " --zone %d=%s", c.GetNode(), c.GetZone())
-		}
+func formatLayoutFlags(list []*pb.NodeChange) (flags string) {
+	for _, c := range report.ChangesOf(list) {
+		flags += " --" + c.Text()
 	}
-	return b.String()
+	return flags
 }
 
 // layoutChangesText returns the changes as readable text.
 func layoutChangesText(list []report.Change) string {
 	var out []string
 	for _, c := range list {
-		switch c.Kind {
-		case "weight":
-			out = append(out, fmt.Sprintf("weight %d=%d", c.Node, c.Weight))
-		case "zone":
-			out = append(out, fmt.Sprintf("zone %d=%s", c.Node, c.Zone))
-		default:
-			out = append(out, fmt.Sprintf("%s %d", c.Kind, c.Node))
-		}
+		out = append(out, c.Text())
 	}
 	return strings.Join(out, ", ")
 }

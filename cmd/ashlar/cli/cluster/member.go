@@ -39,15 +39,13 @@ func memberListCommand(a *app.App) *cobra.Command {
 			"yet. A silent one does not respond to the leader, or with --stale, the metaserver that you asked.\n" +
 			"MACHINE is shown if `ashlar server` runs metaservers.",
 		Example: "  ashlar member list\n  ashlar member list --stale -o json",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
-				members, err := c.Members(ctx, stale)
-				if err != nil {
-					return err
-				}
-				return printMembers(a, report.MetaserversOf(members.GetMembers()))
-			})
-		},
+		RunE: runWithAdmin(a, func(ctx context.Context, c *admin.Client, _ []string) error {
+			members, err := c.Members(ctx, stale)
+			if err != nil {
+				return err
+			}
+			return printMembers(a, report.MetaserversOf(members.GetMembers()))
+		}),
 	}
 	cmd.Flags().BoolVar(&stale, "stale", false, "ask any metaserver and not the leader; works without a leader")
 	return cmd
@@ -86,11 +84,9 @@ func memberRemoveCommand(a *app.App) *cobra.Command {
 			"is also refused if one more failure would stop the cluster after the removal, but not now.\n" +
 			"--accept-risk removes the metaserver anyway.",
 		Example: "  ashlar member remove 10.0.0.3:7400\n  ashlar member remove 6f1d2a",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
-				return removeMember(cmd.Context(), a, c, args[0], risk)
-			})
-		},
+		RunE: runWithClient(a, func(ctx context.Context, c *client.Client, args []string) error {
+			return removeMember(ctx, a, c, args[0], risk)
+		}),
 	}
 	cmd.Flags().BoolVar(&risk, "accept-risk", false, "remove it even if nobody can write after one more metaserver fails")
 	return cmd
@@ -152,23 +148,21 @@ func memberTransferCommand(a *app.App) *cobra.Command {
 			"transfer before you stop the leader's machine. Requests wait for less than a second. If MEMBER\n" +
 			"does not respond, the leader stays, and the command exits with 4.",
 		Example: "  ashlar member transfer\n  ashlar member transfer 10.0.0.2:7400",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
-				to := ""
-				if len(args) > 0 {
-					m, err := report.FindMember(ctx, c, args[0])
-					if err != nil {
-						return err
-					}
-					to = m.ID
-				}
-				resp, err := c.TransferLeadership(ctx, to)
+		RunE: runWithAdmin(a, func(ctx context.Context, c *admin.Client, args []string) error {
+			to := ""
+			if len(args) > 0 {
+				m, err := report.FindMember(ctx, c, args[0])
 				if err != nil {
 					return err
 				}
-				return a.Screen.PrintResult(map[string]string{"from": resp.GetFrom(), "leader": resp.GetLeader()},
-					"metaserver %s is the leader now\n", cmdutil.TextOrDash(resp.GetLeader()))
-			})
-		},
+				to = m.ID
+			}
+			resp, err := c.TransferLeadership(ctx, to)
+			if err != nil {
+				return err
+			}
+			return a.Screen.PrintResult(map[string]string{"from": resp.GetFrom(), "leader": resp.GetLeader()},
+				"metaserver %s is the leader now\n", cmdutil.TextOrDash(resp.GetLeader()))
+		}),
 	}
 }

@@ -52,22 +52,20 @@ func nodeListCommand(a *app.App) *cobra.Command {
 		Long: "list shows the nodes. COMMITTED is the size of all copies that the metadata counts on the node.\n" +
 			"USED and FREE are what the node itself reports, including files that are just being written or\n" +
 			"deleted. FOLDER is known only while the node responds.",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
-				list, err := c.Nodes(ctx, stale, removed)
-				if err != nil {
-					return err
-				}
-				if stale && !a.Screen.JSON {
-					a.Screen.Notef("any metaserver may have responded; the columns ANSWERS, USED and FREE are accurate only if it is the leader")
-				}
-				nodes, folders := report.NodesOf(list), fleet.Folders{}
-				if !stale && !a.Screen.JSON {
-					folders.Complete(ctx, a, nodes...)
-				}
-				return printNodes(a, nodes, folders)
-			})
-		},
+		RunE: runWithAdmin(a, func(ctx context.Context, c *admin.Client, _ []string) error {
+			list, err := c.Nodes(ctx, stale, removed)
+			if err != nil {
+				return err
+			}
+			if stale && !a.Screen.JSON {
+				a.Screen.Notef("any metaserver may have responded; the columns ANSWERS, USED and FREE are accurate only if it is the leader")
+			}
+			nodes, folders := report.NodesOf(list), fleet.Folders{}
+			if !stale && !a.Screen.JSON {
+				folders.Complete(ctx, a, nodes...)
+			}
+			return printNodes(a, nodes, folders)
+		}),
 	}
 	cmd.Flags().BoolVar(&removed, "removed", false, "list removed nodes too")
 	cmd.Flags().BoolVar(&stale, "stale", false, "ask any metaserver and not the leader; its data may be old")

@@ -9,10 +9,8 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
-	"github.com/ashlar/ashlar/cmd/internal/app/config"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
-	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -28,24 +26,16 @@ func nodeSettingsCommand(a *app.App) *cobra.Command {
 			"blocks without `ashlar layout apply`, even if the cluster has data. Without flags, settings shows\n" +
 			"the current values.",
 		Example: "  ashlar node settings --down-after 1m --away-after 30m",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			q := &pb.WorkSetRequest{}
-			for name, to := range map[string]struct {
-				value time.Duration
-				field **uint64
-			}{"down-after": {down, &q.DownAfterMs}, "away-after": {away, &q.AwayAfterMs}} {
-				if config.IsGiven(cmd, name) {
-					if to.value < 0 {
-						return protocol.Errorf(protocol.InvalidArgument, "--%s must not be negative; give a time such as 1m, or 0 for the default", name)
-					}
-					ms := uint64(to.value.Milliseconds())
-					*to.field = &ms
-				}
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			const example = "1m, or 0 for the default"
+			q := &pb.WorkSetRequest{AutoLayout: ifGiven(cmd, "auto-layout", auto)}
+			if q.DownAfterMs, err = parseMilliseconds(cmd, "down-after", down, example); err != nil {
+				return err
 			}
-			if config.IsGiven(cmd, "auto-layout") {
-				q.AutoLayout = &auto
+			if q.AwayAfterMs, err = parseMilliseconds(cmd, "away-after", away, example); err != nil {
+				return err
 			}
-			return changeNodeSettings(cmd.Context(), a, q, config.IsGiven(cmd, "down-after") || config.IsGiven(cmd, "away-after") || q.AutoLayout != nil)
+			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error { return changeNodeSettings(ctx, a, c, q) })
 		},
 	}
 	cmd.Flags().DurationVar(&down, "down-after", 0, "a node is down after this `time` without a response; 0 means the default, 30s")
@@ -55,17 +45,12 @@ func nodeSettingsCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-func changeNodeSettings(ctx context.Context, a *app.App, q *pb.WorkSetRequest, changes bool) error {
-	c, err := a.OpenClient(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func changeNodeSettings(ctx context.Context, a *app.App, c *admin.Client, q *pb.WorkSetRequest) (err error) {
 	var s *pb.WorkSettings
-	if changes {
-		s, err = admin.New(c).SetWork(ctx, q)
+	if q.DownAfterMs != nil || q.AwayAfterMs != nil || q.AutoLayout != nil {
+		s, err = c.SetWork(ctx, q)
 	} else {
-		s, err = admin.New(c).WorkSettings(ctx)
+		s, err = c.WorkSettings(ctx)
 	}
 	if err != nil {
 		return err

@@ -97,7 +97,7 @@ func resyncRetryCommand(a *app.App) *cobra.Command {
 				}
 				q.Hash = hash[:]
 			}
-			if err := retryWork(cmd.Context(), a, q); err != nil {
+			if err := cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error { return c.RetryWork(ctx, q) }); err != nil {
 				return err
 			}
 			return printRetried(a, "ashlar resync list", class)

@@ -1,10 +1,11 @@
 package cluster
 
 import (
+	"context"
+
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/recovery/inventory"
 	"github.com/ashlar/ashlar/internal/text"
@@ -25,15 +26,13 @@ func SalvageCommand(a *app.App) *cobra.Command {
 			"which deletes unknown parity. Both keep long lists of blocks in TMPDIR, or in /var/tmp.",
 		Example: "  ashlar salvage --dry-run\n  ashlar salvage",
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
-				out, err := inventory.Salvage(cmd.Context(), a, c, dryRun)
-				if err != nil {
-					return err
-				}
-				return printSalvaged(a, out)
-			})
-		},
+		RunE: runWithClient(a, func(ctx context.Context, c *client.Client, _ []string) error {
+			out, err := inventory.Salvage(ctx, a, c, dryRun)
+			if err != nil {
+				return err
+			}
+			return printSalvaged(a, out)
+		}),
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "reconstruct the blocks, but store nothing")
 	return cmd

@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/cmd/internal/server/fleet"
@@ -24,9 +23,7 @@ func scrubDamagedCommand(a *app.App) *cobra.Command {
 			"It is unreachable if these are only on nodes or disks that do not respond.\n\n" +
 			"The cluster deletes nothing of a damaged object. `ashlar heal` repairs it. So does storing the same\n" +
 			"content again, under any name.",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cmdutil.WithClient(cmd, a, func(c *client.Client) error { return listDamaged(cmd.Context(), a, c) })
-		},
+		RunE: runWithClient(a, func(ctx context.Context, c *client.Client, _ []string) error { return listDamaged(ctx, a, c) }),
 	}
 }
 

@@ -144,12 +144,7 @@ func printDiagnosedStatus(ctx context.Context, a *app.App) error {
 		return printStatus(ctx, a, s, fleet.Folders{})
 	case a.Screen.JSON && r.Status != nil && lacksCause:
 		// A script gets only the leader's status. Without a known cause, there may soon be one.
-		c, err := a.OpenClient(ctx)
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		return printReadStatus(ctx, a, c, false)
+		return a.WithClient(ctx, func(c *client.Client) error { return printReadStatus(ctx, a, c, false) })
 	case a.Screen.JSON && len(d.Causes) > 0:
 		return app.WithHint(failure, s.Found[0].What+"; "+s.Found[0].Next)
 	case r.Err == nil:

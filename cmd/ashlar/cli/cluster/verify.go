@@ -35,9 +35,7 @@ func VerifyCommand(a *app.App) *cobra.Command {
 			"the leader, which checks it and rebuilds it.",
 		Example: "  ashlar verify\n  ashlar verify -o json | jq .counts",
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cmdutil.WithClient(cmd, a, func(c *client.Client) error { return verifyCluster(cmd.Context(), a, c, read) })
-		},
+		RunE:    runWithClient(a, func(ctx context.Context, c *client.Client, _ []string) error { return verifyCluster(ctx, a, c, read) }),
 	}
 	cmd.Flags().BoolVar(&read, "read", false, "read every block and check it against its hash")
 	return cmd

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/internal/app/spill"
 	"github.com/ashlar/ashlar/cmd/internal/recovery/inventory"
+	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/metaserver/replica/bundle"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -103,7 +104,7 @@ func findLosses(
 	}
 	// A block file that the metadata does not record, and whose version is below the watermark (too old for an upload
 	// in progress), is an orphan of an upload from before the backup. It does not count as lost data.
-	watermark := inventory.VersionFromWire(row.GetWatermark())
+	watermark := pbversion.From(row.GetWatermark())
 	gaps, missing := inventory.NewGaps(scratch, sources), spill.New(scratch)
 	defer func() { err = errors.Join(err, gaps.Close(), missing.Close()) }()
 	for b, err := range inventory.Compare(ctx, records, sources) {
@@ -127,11 +128,11 @@ func findLosses(
 		switch good := inventory.BestCopy(b.Copies); {
 		case b.Record.GetReferences() > 0:
 			loss.Blocks++
-		case b.Record == nil && good != nil && !inventory.VersionFromWire(good.GetVersion()).Less(watermark):
+		case b.Record == nil && good != nil && !pbversion.From(good.GetVersion()).Less(watermark):
 			loss.Newer++
 			loss.NewerBytes += uint64(good.GetStoredSize())
 			if tell.Newer != nil {
-				tell.Newer(b.Hash, good.GetPlainSize(), inventory.VersionFromWire(good.GetVersion()), sources[good.Source])
+				tell.Newer(b.Hash, good.GetPlainSize(), pbversion.From(good.GetVersion()), sources[good.Source])
 			}
 		}
 	}

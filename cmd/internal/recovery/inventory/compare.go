@@ -125,14 +125,9 @@ func (p *pages[T]) take() T {
 func BestCopy(copies []Copy) *Copy {
 	var best *Copy
 	for i := range copies {
-		if c := &copies[i]; c.IsGood() && (best == nil || VersionFromWire(best.GetVersion()).Less(VersionFromWire(c.GetVersion()))) {
+		if c := &copies[i]; c.IsGood() && (best == nil || pbversion.From(best.GetVersion()).Less(pbversion.From(c.GetVersion()))) {
 			best = c
 		}
 	}
 	return best
-}
-
-// VersionFromWire converts a version from the wire format; nil is the zero version.
-func VersionFromWire(v *pb.Version) protocol.Version {
-	return pbversion.From(v)
 }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/ashlar/ashlar/internal/block/parity"
+	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -83,7 +84,7 @@ func (c *formCheck) report(now map[protocol.Hash]*pb.BlockInfoAnswer, files map[
 		b, file := now[p.at.hash], files[p.at]
 		isSame := func(s *pb.StripeInfo) bool {
 			was, is := p.info.GetCopy(), ownPiece(s).GetCopy()
-			return is.GetNode() == was.GetNode() && VersionFromWire(is.GetVersion()) == VersionFromWire(was.GetVersion())
+			return is.GetNode() == was.GetNode() && pbversion.From(is.GetVersion()) == pbversion.From(was.GetVersion())
 		}
 		if file.GetState() == "good" && (p.differs.Load() || file.GetStoredSize() != p.info.GetSize()) && slices.ContainsFunc(b.GetStripes(), isSame) {
 			found(Finding{What: OtherForm, Hash: p.at.hash, Node: p.at.node, Copies: len(b.GetCopies()), Wanted: int(b.GetRedundancy())})

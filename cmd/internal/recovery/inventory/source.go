@@ -209,7 +209,7 @@ func (s *served) Name() string          { return s.addr }
 func (s *served) Cluster() protocol.ID  { return s.client.Cluster() }
 func (s *served) Node() protocol.NodeID { return protocol.NodeID(s.status.GetNode()) }
 func (s *served) HighestSeen() protocol.Version {
-	return VersionFromWire(s.status.GetHighestSeen())
+	return pbversion.From(s.status.GetHighestSeen())
 }
 
 func (s *served) Close() error {

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -129,7 +130,7 @@ func (v *Verifier) Run(ctx context.Context) (sums Sums, err error) {
 			return sums, err
 		}
 		if sums.From.IsZero() {
-			sums.From = VersionFromWire(before.GetVersion())
+			sums.From = pbversion.From(before.GetVersion())
 		}
 		sums.To = version
 		v.checkRange(&sums, end, before, now, files)
@@ -280,7 +281,7 @@ func (v *Verifier) readRecordsAgain(
 			}
 		}
 		if len(page.GetNext()) == 0 || end.Compare(protocol.Hash(page.GetNext())) <= 0 {
-			return out, VersionFromWire(page.GetVersion()), nil
+			return out, pbversion.From(page.GetVersion()), nil
 		}
 		after = protocol.Hash(page.GetNext())
 	}
@@ -324,11 +325,11 @@ func (v *Verifier) checkRange(
 			sums.Aside++
 			continue
 		}
-		floor := VersionFromWire(before.GetFloor())
+		floor := pbversion.From(before.GetFloor())
 		if b := now[at.hash]; b != nil {
-			floor = VersionFromWire(b.GetFloor())
+			floor = pbversion.From(b.GetFloor())
 		}
-		if VersionFromWire(file.GetVersion()).Less(floor) {
+		if pbversion.From(file.GetVersion()).Less(floor) {
 			v.Found(Finding{What: Extra, Hash: at.hash, Node: at.node})
 		} else {
 			sums.Uploading++
@@ -340,9 +341,9 @@ func (v *Verifier) checkRange(
 // listed.
 func (v *Verifier) checkCopies(sums *Sums, before, now *pb.BlockInfoAnswer, files map[copyAt]*pb.InventoryItem) {
 	for _, c := range before.GetCopies() {
-		node, version := protocol.NodeID(c.GetNode()), VersionFromWire(c.GetVersion())
+		node, version := protocol.NodeID(c.GetNode()), pbversion.From(c.GetVersion())
 		same := func(o *pb.BlockCopy) bool {
-			return o.GetNode() == c.GetNode() && VersionFromWire(o.GetVersion()) == version
+			return o.GetNode() == c.GetNode() && pbversion.From(o.GetVersion()) == version
 		}
 		if v.asked[node] == nil {
 			continue
@@ -353,7 +354,7 @@ func (v *Verifier) checkCopies(sums *Sums, before, now *pb.BlockInfoAnswer, file
 		case file != nil && file.GetState() != "good" && file.GetState() != "gone":
 			// A damaged file is a problem even if the metadata no longer records this copy.
 			f.What = Corrupt
-		case counted < 0, file.GetState() == "good" && !VersionFromWire(file.GetVersion()).Less(version):
+		case counted < 0, file.GetState() == "good" && !pbversion.From(file.GetVersion()).Less(version):
 			continue
 		case now.GetPhase() != "live" && !now.GetCopies()[counted].GetTrusted():
 			// An unreferenced block's file may be absent only if the metadata already marks that copy as unverified.
