@@ -44,7 +44,7 @@ var rooms = []room{
 	{"cmd/ashlar/cli/cluster", inCLI(
 		"blockserver/...", "metaserver/...", program+"recovery/backup", program+"recovery/inventory", program+"setup/rollout",
 		program+"bench", program+"report/blockmap", program+"recovery/encryptcluster", program+"recovery/drill", program+"recovery/giveup", program+"copy/heal",
-		program+"server/diagnosis", program+"server/doctor", program+"server/fleet", program+"server/monitor",
+		program+"server/diagnosis", program+"server/doctor", program+"server/fleet",
 		program+"server/disks", program+"server/ports", program+"server/rebuild", program+"server/repair",
 	)},
 	{"cmd/ashlar/cli", withSDK(program+"app", "cmd/ashlar/cli/...", program+"app/config", program+"app/spell")},
@@ -55,7 +55,7 @@ var rooms = []room{
 	{program + "copy/export/lastrun", withSDK(program + "copy/export/target")},
 	{program + "copy/export/restore", withSDK(program+"copy/export", program+"report/query", program+"copy/replicate")},
 	{program + "copy/export", withSDK(program+"app/spill", program+"copy/export/lastrun", program+"copy/export/target")},
-	{program + "recovery/encryptcluster", withSDK("metaserver", "metaserver/state")},
+	{program + "recovery/encryptcluster", withSDK("metaserver", "metaserver/state", program+"app", program+"recovery/backup")},
 	{program + "recovery/drill", withSDK(program+"recovery/backup", program+"app", program+"app/spill", program+"recovery/inventory", "metaserver/authority", "metaserver/replica/sealed", "metaserver/state")},
 	{program + "copy/estimate", withSDK("blockserver/store/blockfile", "metaserver/state", program+"app/terminal", program+"copy/transfer/...")},
 	{program + "recovery/giveup", withSDK(program + "report")},
@@ -173,7 +173,7 @@ var rooms = []room{
 
 	{"cmd/ashlar", withSDK(program+"app", "cmd/ashlar/cli")},
 	{program + "recovery/backup", withSDK("metaserver/...", program+"app", program+"app/spill", program+"recovery/inventory")},
-	{program + "recovery/inventory", withSDK("blockserver/store/...", "metaserver/api/admin", program+"app", program+"app/spill", program+"app/terminal", program+"report")},
+	{program + "recovery/inventory", withSDK("blockserver/store/...", "metaserver/api/admin", "metaserver/state", program+"app", program+"app/spill", program+"app/terminal", program+"report")},
 	{program + "app/spill", []string{"protocol", "metaserver/state", "metaserver/table"}},
 	{"cmd", withSDK()},
 	{"integration", []string{"..."}},

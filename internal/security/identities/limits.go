@@ -74,3 +74,10 @@ func checkLimitName(name string) error {
 	}
 	return protocol.Errorf(protocol.InvalidArgument, "the name of a limit must be owner, user/NAME or key/ID, not %.64q", name)
 }
+
+// IsAboveQuota reports whether an owner has more than one of its quotas allows.
+func IsAboveQuota(u *pb.OwnerUsage) bool {
+	buckets := u.GetLimit().GetQuotaBuckets()
+	hasTooManyBuckets := buckets > 0 && u.GetBuckets() > buckets
+	return QuotaShare(u) > 1 || hasTooManyBuckets
+}

@@ -90,7 +90,7 @@ func setLimit(ctx context.Context, a *app.App, c *admin.Client, ref *pb.Identity
 		a.Screen.Notef("ashlar: warning: the limit is set, but the %s could not be read: %v", shown.Scope, unread)
 	case !exists:
 		a.Screen.Notef("ashlar: warning: there is no such %s yet; check the spelling, because the limit applies to this name", shown.Scope)
-	case identities.QuotaShare(usage) > 1 || limit.GetQuotaBuckets() > 0 && usage.GetBuckets() > limit.GetQuotaBuckets():
+	case identities.IsAboveQuota(usage):
 		a.Screen.Notef("ashlar: warning: the owner is above its quota already; nothing is deleted, and that usage cannot grow")
 	}
 	if identities.HasRate(limit) {

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -11,7 +10,6 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
-	"github.com/ashlar/ashlar/cmd/internal/recovery/backup"
 	"github.com/ashlar/ashlar/cmd/internal/recovery/encryptcluster"
 	"github.com/ashlar/ashlar/cmd/internal/server/fleet"
 	"github.com/ashlar/ashlar/internal/text"
@@ -31,7 +29,7 @@ func clusterEncryptCommand(a *app.App) *cobra.Command {
 		Example: "  ashlar server /srv/old1 /srv/old2 /srv/new1 /srv/new2 --root-key-file /etc/ashlar/root.key\n  ashlar cluster encrypt",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return fleet.WithClient(cmd.Context(), a, func(ctx context.Context, d fleet.Client) error {
-				leftovers, err := encryptcluster.Run(ctx, encryptcluster.Config{
+				cfg := encryptcluster.Config{
 					Client: d.Cluster, ListFolders: d.ListFolders, Progress: func(line string) { a.Screen.Notef("%s", line) },
 					Apply: func(ctx context.Context, plan *pb.LayoutPlanAnswer, reason string) (*pb.LayoutApplyAnswer, error) {
 						c := admin.New(d.Cluster)
@@ -39,23 +37,8 @@ func clusterEncryptCommand(a *app.App) *cobra.Command {
 						defer noteRedundancy()
 						return fleet.ApplyOrSwap(ctx, a, c, plan, reason)
 					},
-				})
-				if ctx.Err() != nil {
-					a.Screen.Notef("drains that have begun continue; `ashlar cluster encrypt` goes on from there")
 				}
-				if ctx.Err() == nil && (err == nil || len(leftovers) > 0) {
-					if failed := backup.AwaitAfterChange(ctx, d.Cluster, a.Screen.Notef); failed != nil {
-						for _, l := range leftovers { // a later run cannot name all of them
-							a.Screen.Notef("an unencrypted server has left; erase its disks after a backup has succeeded: %s %s",
-								l.Address, text.SafeName(strings.Join(l.Folders, " ")))
-						}
-						return app.WithHint(errors.Join(failed, err), "erase no disk yet; run `ashlar cluster encrypt` again when a backup succeeds")
-					}
-				}
-				if failed := printConversion(a, leftovers, err == nil); err == nil {
-					return failed
-				}
-				return err
+				return encryptcluster.RunAndBackUp(ctx, a, cfg, printConversion)
 			})
 		},
 	}

@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"fmt"
-
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client"
@@ -11,7 +9,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/recovery/inventory"
 	"github.com/ashlar/ashlar/cmd/internal/server/fleet"
 	"github.com/ashlar/ashlar/metaserver/state"
-	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -40,22 +37,8 @@ func gcResumeCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-// checkParityMayGo returns an error if garbage collection could delete parity that a block needs, but that the restored
-// metadata does not record.
 func checkParityMayGo(cmd *cobra.Command, a *app.App) error {
-	ctx := cmd.Context()
 	return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
-		status, err := c.Status(ctx)
-		if err != nil || status.GetPausedClasses()&(1<<state.PausedNames) == 0 || !inventory.MayLackCopies(status) {
-			return err
-		}
-		err = inventory.CheckParityMayGo(ctx, a, c, status)
-		if protocol.KindOf(err) == protocol.PreconditionFailed {
-			fleet.NoteAtStake(ctx, a, c)
-		}
-		if err != nil {
-			return fmt.Errorf("%w; `ashlar gc resume --without-salvage` skips this check", err)
-		}
-		return nil
+		return inventory.CheckParityMayGo(cmd.Context(), a, c, func() { fleet.NoteAtStake(cmd.Context(), a, c) })
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,12 +12,10 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/server/disks"
-	"github.com/ashlar/ashlar/cmd/internal/server/monitor"
+	"github.com/ashlar/ashlar/cmd/internal/server/doctor"
 	"github.com/ashlar/ashlar/cmd/internal/server/ports"
 	"github.com/ashlar/ashlar/cmd/internal/server/rebuild"
 	"github.com/ashlar/ashlar/cmd/internal/server/repair"
-	"github.com/ashlar/ashlar/internal/disk/hung"
-	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -186,7 +183,7 @@ func (r *rebuildFlags) repairFolders(ctx context.Context, a *app.App) error {
 	})
 	switch {
 	case out == nil:
-		return cmp.Or(refuseSingleRoles(folders), err)
+		return cmp.Or(doctor.RefuseSingleRoles(folders), err)
 	case a.Screen.JSON:
 		return errors.Join(err, a.Screen.PrintJSON(out))
 	case !isPrinted:
@@ -196,23 +193,6 @@ func (r *rebuildFlags) repairFolders(ctx context.Context, a *app.App) error {
 		printRebuildEnd(a, out)
 	}
 	return err
-}
-
-// refuseSingleRoles returns an error if the folders are those of `ashlar metaserver` or `ashlar blockserver`.
-func refuseSingleRoles(folders []string) error {
-	found, _ := hung.Call(new(hung.Guard), disks.Timeout, func() ([]monitor.Start, error) {
-		// A disk of `ashlar server` that has lost its own files looks the same.
-		if slices.ContainsFunc(folders, disks.HasOwnFiles) {
-			return nil, nil
-		}
-		return monitor.Recognize(folders[0]), nil
-	})
-	if len(found) == 0 {
-		return nil
-	}
-	err := protocol.Errorf(protocol.InvalidArgument, "%s is a folder of `ashlar %s`, and only those of `ashlar server` are rebuilt in place; nothing was changed",
-		found[0].Folders[0], found[0].Role)
-	return app.WithHint(err, advice.Line(advice.Show("find out whether it needs a repair, and which", append([]string{"doctor"}, folders...)...)))
 }
 
 func printRebuildPlan(a *app.App, r *repair.Rebuilt) error {

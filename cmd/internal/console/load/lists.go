@@ -28,10 +28,7 @@ type limitRow struct {
 }
 
 // IsAboveQuota reports whether the owner has more than one of its quotas allows.
-func (row limitRow) IsAboveQuota() bool {
-	buckets := row.Limit.GetQuotaBuckets()
-	return identities.QuotaShare(row.Usage) > 1 || buckets > 0 && row.Usage.GetBuckets() > buckets
-}
+func (row limitRow) IsAboveQuota() bool { return identities.IsAboveQuota(row.Usage) }
 
 func takePage(r *web.Request, rows []limitRow) listView {
 	if len(rows) > web.PageRows {

@@ -2,6 +2,7 @@ package encryptcluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/recovery/backup"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -69,6 +72,27 @@ func Run(ctx context.Context, cfg Config) ([]Leftover, error) {
 			return r.releaseLeftovers(), ctx.Err()
 		}
 	}
+}
+
+// RunAndBackUp is Run, followed by a backup of the metadata. Only then does it show the disks that may be erased.
+func RunAndBackUp(ctx context.Context, a *app.App, cfg Config, show func(a *app.App, leftovers []Leftover, isRequired bool) error) error {
+	leftovers, err := Run(ctx, cfg)
+	if ctx.Err() != nil {
+		a.Screen.Notef("drains that have begun continue; `ashlar cluster encrypt` goes on from there")
+	}
+	if ctx.Err() == nil && (err == nil || len(leftovers) > 0) {
+		if failed := backup.AwaitAfterChange(ctx, cfg.Client, a.Screen.Notef); failed != nil {
+			for _, l := range leftovers { // a later run cannot name all of them
+				a.Screen.Notef("an unencrypted server has left; erase its disks after a backup has succeeded: %s %s",
+					l.Address, text.SafeName(strings.Join(l.Folders, " ")))
+			}
+			return app.WithHint(errors.Join(failed, err), "erase no disk yet; run `ashlar cluster encrypt` again when a backup succeeds")
+		}
+	}
+	if failed := show(a, leftovers, err == nil); err == nil {
+		return failed
+	}
+	return err
 }
 
 func mayPass(err error) bool {

@@ -3,6 +3,7 @@ package inventory
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/spill"
 	"github.com/ashlar/ashlar/internal/pacing/outage"
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -125,11 +127,23 @@ func Salvage(ctx context.Context, a *app.App, c *client.Client, dryRun bool) (Sa
 	return out, err
 }
 
-// CheckParityMayGo is Gaps.CheckParityMayGo for a running cluster.
-func CheckParityMayGo(ctx context.Context, a *app.App, c *client.Client, status *pb.ClusterStatus) error {
+// CheckParityMayGo returns an error if garbage collection could delete parity that a block needs, but that the restored
+// metadata does not record. It calls ifNeeded if it has found such parity.
+func CheckParityMayGo(ctx context.Context, a *app.App, c *client.Client, ifNeeded func()) error {
+	status, err := c.Status(ctx)
+	if err != nil || status.GetPausedClasses()&(1<<state.PausedNames) == 0 || !MayLackCopies(status) {
+		return err
+	}
 	var silent []uint32
 	leftOut := func(node uint32, _ error) { silent = append(silent, node) }
-	return withGaps(ctx, a, c, status, leftOut, func(gaps *Gaps) error {
+	err = withGaps(ctx, a, c, status, leftOut, func(gaps *Gaps) error {
 		return gaps.CheckParityMayGo(ctx, silent, len(status.GetCodes()) > 0)
 	})
+	if protocol.KindOf(err) == protocol.PreconditionFailed {
+		ifNeeded()
+	}
+	if err != nil {
+		return fmt.Errorf("%w; `ashlar gc resume --without-salvage` skips this check", err)
+	}
+	return nil
 }

@@ -7,7 +7,9 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/cmd/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/internal/server/monitor"
+	"github.com/ashlar/ashlar/internal/disk/hung"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/metaserver/api/findings"
 	"github.com/ashlar/ashlar/protocol"
@@ -152,3 +154,20 @@ func listOutages(status *pb.ClusterStatus) []*pb.Finding {
 
 // OnlyThisMachine is the subject of the note that the findings of the cluster are unknown.
 const OnlyThisMachine = "this machine"
+
+// RefuseSingleRoles returns an error if the folders are those of `ashlar metaserver` or `ashlar blockserver`.
+func RefuseSingleRoles(folders []string) error {
+	found, _ := hung.Call(new(hung.Guard), disks.Timeout, func() ([]monitor.Start, error) {
+		// A disk of `ashlar server` that has lost its own files looks the same.
+		if slices.ContainsFunc(folders, disks.HasOwnFiles) {
+			return nil, nil
+		}
+		return monitor.Recognize(folders[0]), nil
+	})
+	if len(found) == 0 {
+		return nil
+	}
+	err := protocol.Errorf(protocol.InvalidArgument, "%s is a folder of `ashlar %s`, and only those of `ashlar server` are rebuilt in place; nothing was changed",
+		found[0].Folders[0], found[0].Role)
+	return app.WithHint(err, advice.Line(advice.Show("find out whether it needs a repair, and which", append([]string{"doctor"}, folders...)...)))
+}
