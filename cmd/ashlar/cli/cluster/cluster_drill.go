@@ -92,7 +92,7 @@ func (d *drillFlags) run(ctx context.Context, a *app.App) (err error) {
 	if err != nil {
 		return err
 	}
-	defer inventory.CloseAll(cfg.Sources)
+	defer func() { _ = inventory.CloseAll(cfg.Sources) }()
 	if cfg.Trust, err = a.Trust(); err != nil {
 		return err
 	}

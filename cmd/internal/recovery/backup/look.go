@@ -95,13 +95,9 @@ func findLosses(
 	if err := own.collect(ctx, view, sources, known); err != nil {
 		return loss, err
 	}
-	records := func(_ context.Context, after protocol.Hash) (*pb.BlockListAnswer, error) {
-		q := &pb.BlockListRequest{}
-		if !after.IsZero() {
-			q.After = after[:]
-		}
+	records := inventory.RecordsOf(func(_ context.Context, q *pb.BlockListRequest) (*pb.BlockListAnswer, error) {
 		return state.ListBlocks(view, q)
-	}
+	})
 	// A block file that the metadata does not record, and whose version is below the watermark (too old for an upload
 	// in progress), is an orphan of an upload from before the backup. It does not count as lost data.
 	watermark := pbversion.From(row.GetWatermark())

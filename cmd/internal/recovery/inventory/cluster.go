@@ -40,7 +40,7 @@ func OpenNodes(
 			return outage.Mark(err, outage.Permanent)
 		})
 		if ctx.Err() != nil {
-			CloseAll(slices.Collect(maps.Values(nodes)))
+			_ = CloseAll(slices.Collect(maps.Values(nodes)))
 			return nil, context.Cause(ctx)
 		} else if err != nil {
 			leftOut(n.GetNode(), err)
@@ -49,13 +49,14 @@ func OpenNodes(
 	return nodes, nil
 }
 
-func recordsOf(c *client.Client) Records {
+// RecordsOf returns the Records that list has.
+func RecordsOf(list func(context.Context, *pb.BlockListRequest) (*pb.BlockListAnswer, error)) Records {
 	return func(ctx context.Context, after protocol.Hash) (*pb.BlockListAnswer, error) {
 		q := &pb.BlockListRequest{}
 		if !after.IsZero() {
 			q.After = after[:]
 		}
-		return admin.New(c).Blocks(ctx, q)
+		return list(ctx, q)
 	}
 }
 
@@ -69,10 +70,10 @@ func withGaps(
 		return err
 	}
 	sources := slices.Collect(maps.Values(nodes))
-	defer CloseAll(sources)
+	defer func() { _ = CloseAll(sources) }()
 	gaps := NewGaps(spill.DefaultParent(), sources)
 	defer func() { err = cmp.Or(err, gaps.Close()) }()
-	for b, err := range Compare(ctx, recordsOf(c), sources) {
+	for b, err := range Compare(ctx, RecordsOf(admin.New(c).Blocks), sources) {
 		if err != nil {
 			return err
 		}

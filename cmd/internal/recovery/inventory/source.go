@@ -48,11 +48,12 @@ type Source interface {
 	Close() error
 }
 
-// CloseAll closes sources that were only read, so that an error does not matter.
-func CloseAll(sources []Source) {
+// CloseAll closes every source. Its error does not matter for sources that were only read.
+func CloseAll(sources []Source) (err error) {
 	for _, s := range sources {
-		_ = s.Close()
+		err = errors.Join(err, s.Close())
 	}
+	return err
 }
 
 // OpenFolders opens the data folders of blockservers that do not run. All folders of one node become one Source.
@@ -74,10 +75,7 @@ func OpenFolders(folders []string, keys atrest.Keys, logger *slog.Logger) (_ []S
 	for _, id := range order {
 		s, err := store.Open(store.Config{Dirs: nodes[id], RefuseEmpty: true, Logger: logger, Keys: keys})
 		if err != nil {
-			for _, open := range out {
-				err = errors.Join(err, open.Close())
-			}
-			return nil, err
+			return nil, errors.Join(err, CloseAll(out))
 		}
 		out = append(out, stored{s, nodes[id][0].Path})
 	}

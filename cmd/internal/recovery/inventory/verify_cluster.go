@@ -94,10 +94,10 @@ func VerifyCluster(ctx context.Context, a *app.App, c *client.Client, read bool)
 	if err != nil {
 		return nil, err
 	}
-	defer CloseAll(slices.Collect(maps.Values(nodes)))
+	defer func() { _ = CloseAll(slices.Collect(maps.Values(nodes))) }()
 	var percent float64
 	v := Verifier{
-		Records: recordsOf(c),
+		Records: RecordsOf(admin.New(c).Blocks),
 		Nodes:   nodes, Read: read,
 		Found: func(f Finding) {
 			if out.Counts[f.What]++; len(out.Findings) < maxVerifyFindings {

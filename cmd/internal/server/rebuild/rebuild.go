@@ -42,11 +42,7 @@ func (r *Config) ToFile(ctx context.Context, a *app.App, file string, keys atres
 	if err != nil {
 		return nil, err
 	}
-	defer func() {
-		for _, s := range sources {
-			err = errors.Join(err, s.Close())
-		}
-	}()
+	defer func() { err = errors.Join(err, inventory.CloseAll(sources)) }()
 	search, err := backup.FindDespiteFailures(ctx, sources, a.Screen.Notef)
 	if err != nil {
 		return nil, err
@@ -122,10 +118,7 @@ func (r *Config) OpenSources(ctx context.Context, a *app.App, keys atrest.Keys) 
 		}
 	}
 	if err != nil {
-		for _, s := range sources {
-			err = errors.Join(err, s.Close())
-		}
-		return nil, err
+		return nil, errors.Join(err, inventory.CloseAll(sources))
 	}
 	return sources, nil
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/internal/recovery/backup"
 	"github.com/ashlar/ashlar/cmd/internal/recovery/inventory"
-	"github.com/ashlar/ashlar/cmd/internal/server/disks"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -94,7 +93,7 @@ func FindReadableBackup(
 	ctx context.Context, cluster protocol.ID, addresses []string, certificate *trust.Source, after protocol.Version,
 ) (protocol.Manifest, bool) {
 	var open blockservers
-	defer func() { inventory.CloseAll(open) }()
+	defer func() { _ = inventory.CloseAll(open) }()
 	for _, address := range addresses {
 		source := openInCluster(ctx, cluster, func(ctx context.Context) (inventory.Source, error) {
 			return inventory.OpenServer(ctx, address, certificate)
@@ -105,17 +104,6 @@ func FindReadableBackup(
 	}
 	found, isUnreadable := open.findNewerBackup(ctx, after)
 	return found, after.Less(found.Version) && !isUnreadable
-}
-
-// openOwnNodes opens the folders of this machine's blockservers. It leaves out those that cannot be read.
-func (s Site) openOwnNodes() (open blockservers) {
-	for _, d := range s.Disks.DataDisks() {
-		if source, err := inventory.OpenReadOnly(d.File(disks.BlocksFolder), s.Disks.Config().Keys); err == nil {
-			open = append(open, source)
-		}
-		d.GiveBlockLock()
-	}
-	return open
 }
 
 func (all blockservers) findHighestSeen() (seen protocol.Version) {

@@ -150,7 +150,7 @@ func (p *planner) mayCostObjects() bool {
 }
 
 func (p *planner) collectFacts(ctx context.Context) {
-	defer func() { inventory.CloseAll(p.others) }()
+	defer func() { _ = inventory.CloseAll(p.others) }()
 	p.facts = verdict.Facts{
 		IsFounding: p.Disks.Record().Cluster.IsZero(), IsRestoring: p.Disks.Config().IsRestore, HasWitness: p.Witness.KnowsLog(), Peers: p.Peers,
 		Disks: p.describeDisks(func(d *disks.Disk) *verdict.Metaserver { return p.readMetaserver(d, p.namesAnything()) }),
@@ -194,7 +194,7 @@ func (p *planner) count(ctx context.Context) {
 // inspect reads the metadata on the disk source, and connects to the blockservers that it lists.
 func (p *planner) inspect(ctx context.Context, source string) (cost, error) {
 	return p.inspectCost(p.Disks.Find(source), p.request, func(c cost) (silent []uint32) {
-		inventory.CloseAll(p.others)
+		_ = inventory.CloseAll(p.others)
 		p.others, silent = p.openOtherNodes(ctx, c)
 		return silent
 	})
@@ -272,8 +272,9 @@ func (p *planner) searchBlockservers(ctx context.Context, source string) {
 	if !p.mayCostObjects() {
 		inspected, _ = p.inspect(ctx, source) // after an error the version may stay unknown, which permits less
 	}
-	own := p.openOwnNodes()
-	defer inventory.CloseAll(own)
+	sources, _ := repair.OpenBlocks(p.Disks)
+	own := blockservers(sources)
+	defer func() { _ = inventory.CloseAll(own) }()
 	all := slices.Concat(own, p.others)
 	p.version = inspected.noteVersion(p.facts, source)
 	p.facts.Seen, p.facts.Backup = all.findHighestSeen(), &verdict.Backup{}

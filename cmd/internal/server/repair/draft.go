@@ -34,8 +34,8 @@ func (rp *repairer) buildMetaFolder(ctx context.Context, x *examined, target *di
 	}
 	defer func() { err = errors.Join(err, draft.Close()) }()
 
-	blocks, unread := rp.openBlocks()
-	defer inventory.CloseAll(blocks)
+	blocks, unread := OpenBlocks(rp.disks)
+	defer func() { _ = inventory.CloseAll(blocks) }()
 	search := findBackups(ctx, blocks)
 	fetched, err := rp.compareBackups(ctx, draft, search, scratch)
 	if fetched != nil {
@@ -130,9 +130,10 @@ func (rp *repairer) listAllMetaFolders() []string {
 	return namelist.Merge(used, former)
 }
 
-func (rp *repairer) openBlocks() (sources []inventory.Source, failures []string) {
-	for _, d := range rp.disks.DataDisks() {
-		s, err := inventory.OpenReadOnly(d.File(disks.BlocksFolder), rp.keys)
+// OpenBlocks opens the folders of this machine's blockservers. It leaves out those that cannot be read, and says why.
+func OpenBlocks(set *disks.Set) (sources []inventory.Source, failures []string) {
+	for _, d := range set.DataDisks() {
+		s, err := inventory.OpenReadOnly(d.File(disks.BlocksFolder), set.Config().Keys)
 		d.GiveBlockLock()
 		if err != nil {
 			failures = append(failures, err.Error())
