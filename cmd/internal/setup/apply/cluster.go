@@ -30,19 +30,38 @@ type cluster struct {
 func clusterSettings() []row[*cluster] {
 	count := expect(ParseNumberOrAuto)
 	return []row[*cluster]{
-		setting[*cluster, time.Duration]{
-			"gc-grace", parseTime(time.Millisecond, math.MaxInt64), text.Duration, (*cluster).grace, (*cluster).setGrace, (*cluster).refuseShorterGrace,
-		},
+		workSetting("gc-grace", parseTime(time.Millisecond, math.MaxInt64), (*pb.WorkSettings).GetGraceMs,
+			func(q *pb.WorkSetRequest, ms *uint64) { q.GraceMs = ms }, (*cluster).refuseShorterGrace),
 		newBucketsSetting(),
 		blockSizeSetting(),
-		setting[*cluster, time.Duration]{"code-after", expect(ParseCodeWait), text.Duration, (*cluster).codeAfter, (*cluster).setCodeAfter, nil},
-		setting[*cluster, time.Duration]{"recode-within", expect(ParseCodeWait), text.Duration, (*cluster).recodeWithin, (*cluster).setRecodeWithin, nil},
+		workSetting("code-after", expect(ParseCodeWait), (*pb.WorkSettings).GetCodeAfterMs,
+			func(q *pb.WorkSetRequest, ms *uint64) { q.CodeAfterMs = ms }, nil),
+		workSetting("recode-within", expect(ParseCodeWait), (*pb.WorkSettings).GetRecodeWithinMs,
+			func(q *pb.WorkSetRequest, ms *uint64) { q.RecodeWithinMs = ms }, nil),
 		setting[*cluster, time.Duration]{
 			"pause-keys-after", expect(parsePause), text.Duration, (*cluster).pauseKeysAfter, (*cluster).setPauseKeysAfter, nil,
 		},
 		setting[*cluster, uint32]{"copies", count, numberOrAutoText, (*cluster).copies, (*cluster).askForCopies, (*cluster).refuseFewerCopies},
 		setting[*cluster, uint32]{"quorum", count, numberOrAutoText, (*cluster).quorum, (*cluster).askForQuorum, nil},
 	}
+}
+
+// workSetting is a time among the settings of background work, which the cluster keeps in milliseconds.
+func workSetting(
+	name string, parse func(node) (time.Duration, error), get func(*pb.WorkSettings) uint64, set func(*pb.WorkSetRequest, *uint64),
+	refuse func(*cluster, context.Context, time.Duration, time.Duration) (string, error),
+) row[*cluster] {
+	read := func(c *cluster, ctx context.Context) (time.Duration, error) {
+		s, err := admin.New(c.client).WorkSettings(ctx)
+		return time.Duration(get(s)) * time.Millisecond, err
+	}
+	write := func(c *cluster, ctx context.Context, d time.Duration) error {
+		q := &pb.WorkSetRequest{}
+		set(q, new(uint64(d.Milliseconds())))
+		_, err := admin.New(c.client).SetWork(ctx, q)
+		return err
+	}
+	return setting[*cluster, time.Duration]{name, parse, text.Duration, read, write, refuse}
 }
 
 func parseCluster(n node) ([]wanted[*cluster], error) {
@@ -93,15 +112,6 @@ func planCluster(ctx context.Context, p *Plan, sdk *client.Client, list []wanted
 		return err
 	}, together...)
 	return nil
-}
-
-func (c *cluster) grace(ctx context.Context) (time.Duration, error) {
-	s, err := c.workSettings(ctx)
-	return time.Duration(s.GetGraceMs()) * time.Millisecond, err
-}
-
-func (c *cluster) setGrace(ctx context.Context, grace time.Duration) error {
-	return c.setWork(ctx, &pb.WorkSetRequest{GraceMs: new(uint64(grace.Milliseconds()))})
 }
 
 // refuseShorterGrace protects blocks that await garbage collection: a restored metadata backup may need them.
@@ -220,15 +230,6 @@ func (c *cluster) refuseImpossible() string {
 		return fmt.Sprintf("the write quorum (%d) would be above the replication factor (%d); name both copies and quorum", quorum, copies)
 	}
 	return ""
-}
-
-func (c *cluster) workSettings(ctx context.Context) (*pb.WorkSettings, error) {
-	return admin.New(c.client).WorkSettings(ctx)
-}
-
-func (c *cluster) setWork(ctx context.Context, q *pb.WorkSetRequest) error {
-	_, err := admin.New(c.client).SetWork(ctx, q)
-	return err
 }
 
 // CodeFits reports whether new buckets would get this erasure code now, and not copies.

@@ -113,21 +113,3 @@ func (c *cluster) setNewBuckets(ctx context.Context, n *pb.NewBuckets) error {
 	_, err := admin.New(c.client).SetRedundancy(ctx, &pb.ClusterSetRequest{NewBuckets: n})
 	return err
 }
-
-func (c *cluster) codeAfter(ctx context.Context) (time.Duration, error) {
-	s, err := c.workSettings(ctx)
-	return time.Duration(s.GetCodeAfterMs()) * time.Millisecond, err
-}
-
-func (c *cluster) setCodeAfter(ctx context.Context, d time.Duration) error {
-	return c.setWork(ctx, &pb.WorkSetRequest{CodeAfterMs: new(uint64(d.Milliseconds()))})
-}
-
-func (c *cluster) recodeWithin(ctx context.Context) (time.Duration, error) {
-	s, err := c.workSettings(ctx)
-	return time.Duration(s.GetRecodeWithinMs()) * time.Millisecond, err
-}
-
-func (c *cluster) setRecodeWithin(ctx context.Context, d time.Duration) error {
-	return c.setWork(ctx, &pb.WorkSetRequest{RecodeWithinMs: new(uint64(d.Milliseconds()))})
-}
