@@ -56,10 +56,7 @@ func verifyCluster(ctx context.Context, a *app.App, c *client.Client, read bool)
 
 func printVerified(a *app.App, v *inventory.Verified) error {
 	if a.Screen.JSON {
-		if err := a.Screen.PrintJSON(v); err != nil {
-			return err
-		}
-		return v.Err()
+		return cmp.Or(a.Screen.PrintJSON(v), v.Err())
 	}
 	for _, f := range v.Findings {
 		where := ""
@@ -94,8 +91,5 @@ func printVerified(a *app.App, v *inventory.Verified) error {
 	if v.Scrub != nil {
 		rows = append(rows, []string{"scrub", v.Scrub.Summary(time.Now())})
 	}
-	if err := a.Screen.PrintTable(rows); err != nil {
-		return err
-	}
-	return v.Err()
+	return cmp.Or(a.Screen.PrintTable(rows), v.Err())
 }
