@@ -46,3 +46,25 @@ func (a *App) PollLeader(ctx context.Context, every time.Duration, poll func(con
 		}
 	}
 }
+
+// Await calls look every pause, until that is done or fails. It prints each new line that look returns, and ifStopped
+// if ctx ends first. Either may be empty.
+func (a *App) Await(ctx context.Context, pause time.Duration, ifStopped string, look func() (done bool, line string, err error)) error {
+	for last := ""; ; {
+		done, line, err := look()
+		if done || err != nil {
+			return err
+		}
+		if line != "" && line != last {
+			a.Screen.Notef("%s", line)
+			last = line
+		}
+		if !sleep.For(ctx, pause) {
+			break
+		}
+	}
+	if ifStopped != "" {
+		a.Screen.Notef("%s", ifStopped)
+	}
+	return ctx.Err()
+}

@@ -100,24 +100,25 @@ func (d *Disk) Send(ctx context.Context, action pb.DrainDiskRequest_Action) erro
 
 // AwaitDrained waits until the disk has no blocks left. It prints a line when something has changed.
 func (d *Disk) AwaitDrained(ctx context.Context) error {
-	return awaitDrain(ctx, d.client.app, func() (string, error) {
+	ifStopped := fmt.Sprintf("the drain continues; the same command waits for it again, and `ashlar node cancel-drain %s` cancels it", d.Name)
+	return d.client.app.Await(ctx, time.Second, ifStopped, func() (bool, string, error) {
 		all, err := d.client.readDisks(ctx, d.node, reopenTimeout)
 		if err == nil {
 			err = d.findIn(all)
 		}
 		switch {
 		case err != nil || d.Now.State == "drained":
-			return "", err
+			return true, "", err
 		case d.Now.State != "draining":
-			return "", protocol.Errorf(protocol.Changed,
+			return true, "", protocol.Errorf(protocol.Changed,
 				"the drain of %s was canceled, by an operator or because the node has lost its other disks; check `ashlar disk list`, and run the command again", d.Name)
 		}
 		line := fmt.Sprintf("%d blocks left, %s", d.Now.Blocks, text.Size(d.Now.UsedBytes))
 		if d.Now.Why != "" {
 			line += "; waits for: " + text.SafeName(d.Now.Why)
 		}
-		return line, nil
-	}, fmt.Sprintf("the drain continues; the same command waits for it again, and `ashlar node cancel-drain %s` cancels it", d.Name))
+		return false, line, nil
+	})
 }
 
 // ForgetDisk gives up a missing or failed disk of a node. name is its folder, or the beginning of its id.

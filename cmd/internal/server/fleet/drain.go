@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -12,7 +13,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/recovery/giveup"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/internal/cluster/decommission"
-	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -85,16 +85,17 @@ func DrainMachines(ctx context.Context, a *app.App, c *client.Client, names []st
 
 // waitDrained waits until the node has no copies left.
 func waitDrained(ctx context.Context, a *app.App, c *admin.Client, node uint32) error {
-	return awaitDrain(ctx, a, func() (string, error) {
+	ifStopped := fmt.Sprintf("the drain of node %d continues; `ashlar node drain %[1]d --wait` waits for it again, and `ashlar node cancel-drain %[1]d` cancels it", node)
+	return a.Await(ctx, time.Second, ifStopped, func() (bool, string, error) {
 		n, err := report.FindNode(ctx, c, node)
 		switch {
 		case err != nil:
-			return "", err
+			return true, "", err
 		case n.State == "drained":
 			a.Screen.Notef("node %d is drained: it holds no copy and has no pending delete; `ashlar node remove %[1]d` takes it out of the cluster", node)
-			return "", nil
+			return true, "", nil
 		case n.State != "draining":
-			return "", protocol.Errorf(protocol.Changed,
+			return true, "", protocol.Errorf(protocol.Changed,
 				"node %d is %s now, because somebody canceled the drain or removed the node; `ashlar layout history` shows the change", node, n.State)
 		}
 		line := fmt.Sprintf("%d copies left, %d deletes pending", n.Copies, n.OwedDeletes)
@@ -108,45 +109,20 @@ func waitDrained(ctx context.Context, a *app.App, c *admin.Client, node uint32) 
 		if n.WaitsFor != "" {
 			line += "; waits for: " + n.WaitsFor
 		}
-		return line, nil
-	}, fmt.Sprintf("the drain of node %d continues; `ashlar node drain %[1]d --wait` waits for it again, and `ashlar node cancel-drain %[1]d` cancels it", node))
+		return false, line, nil
+	})
 }
 
 // waitVotesMoved waits until the quorum does not need the drained machines.
 func waitVotesMoved(ctx context.Context, a *app.App, c *client.Client) error {
-	for said := false; ; said = true {
+	line := ""
+	return a.Await(ctx, time.Second, "", func() (bool, string, error) {
 		status, err := c.Status(ctx)
 		if err != nil {
-			return err
+			return true, "", err
 		}
 		left := decommission.Find(status).Leaving
-		if len(left) == 0 {
-			return nil
-		}
-		if !said {
-			a.Screen.Notef("the votes of %s move to the other machines, which must run; `ashlar member list` shows them", strings.Join(left, " and "))
-		}
-		if !sleep.For(ctx, time.Second) {
-			return ctx.Err()
-		}
-	}
-}
-
-// awaitDrain calls look until that fails, or returns "" because nothing is left to wait for. It prints each new line that
-// look returns, and ifStopped if ctx ends first.
-func awaitDrain(ctx context.Context, a *app.App, look func() (string, error), ifStopped string) error {
-	for last := ""; ; {
-		line, err := look()
-		if err != nil || line == "" {
-			return err
-		}
-		if line != last {
-			a.Screen.Notef("%s", line)
-		}
-		last = line
-		if !sleep.For(ctx, time.Second) {
-			a.Screen.Notef("%s", ifStopped)
-			return ctx.Err()
-		}
-	}
+		line = cmp.Or(line, fmt.Sprintf("the votes of %s move to the other machines, which must run; `ashlar member list` shows them", strings.Join(left, " and ")))
+		return len(left) == 0, line, nil
+	})
 }

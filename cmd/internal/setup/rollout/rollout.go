@@ -65,29 +65,26 @@ const recoverySlotWait, recoverySlotPoll = 30 * time.Second, 200 * time.Millisec
 
 // AwaitRecoverySlots waits until the recovery key with this name opens all encrypted folders.
 func AwaitRecoverySlots(ctx context.Context, a *app.App, c *client.Client, name string) error {
-	for end, said := time.Now().Add(recoverySlotWait), false; ; said = true {
+	end := time.Now().Add(recoverySlotWait)
+	return a.Await(ctx, recoverySlotPoll, "", func() (bool, string, error) {
 		status, err := c.Status(ctx)
 		if err != nil {
-			return err
+			return true, "", err
 		}
 		lacking := listServersWithoutSlot(status, name)
 		switch now := status.GetRecoveryKey(); {
 		case now != "" && now != name: // It is empty while the metaservers disagree.
-			return protocol.Errorf(protocol.Changed,
+			return true, "", protocol.Errorf(protocol.Changed,
 				"somebody has made another recovery key meanwhile, which ends in %s; use that one, or run the command again", now)
 		case len(lacking) == 0:
-			return nil
+			return true, "", nil
 		case time.Now().After(end):
-			return protocol.Errorf(protocol.Unavailable,
+			return true, "", protocol.Errorf(protocol.Unavailable,
 				"the new recovery key does not open the folders of %s; each server changes to it when it runs, or its log says why not",
 				strings.Join(lacking, ", "))
-		case !said:
-			a.Screen.Notef("waiting until the key opens all encrypted folders")
 		}
-		if !sleep.For(ctx, recoverySlotPoll) {
-			return ctx.Err()
-		}
-	}
+		return false, "waiting until the key opens all encrypted folders", nil
+	})
 }
 
 func listServersWithoutSlot(status *pb.ClusterStatus, name string) (lacking []string) {
@@ -111,25 +108,15 @@ const replacementPause = time.Second
 // AwaitReplacement waits until all servers use the new CA, and unless keepOld, until the old one is no longer
 // trusted. It prints which servers it waits for.
 func AwaitReplacement(ctx context.Context, a *app.App, c *client.Client, keepOld bool) error {
-	var said []string
-	for {
+	const ifStopped = "the replacement continues; `ashlar status` shows the progress"
+	return a.Await(ctx, replacementPause, ifStopped, func() (done bool, line string, err error) {
 		status, err := c.Status(ctx)
-		if err != nil {
-			return err
-		}
 		change := status.GetAuthorityChange()
-		if isReplaced(change, keepOld) {
-			return nil
+		if waits := change.GetWaitsFor(); len(waits) > 0 {
+			line = "waits for " + strings.Join(waits, ", ")
 		}
-		if waits := change.GetWaitsFor(); len(waits) > 0 && !slices.Equal(waits, said) {
-			a.Screen.Notef("waits for %s", strings.Join(waits, ", "))
-			said = waits
-		}
-		if !sleep.For(ctx, replacementPause) {
-			a.Screen.Notef("the replacement continues; `ashlar status` shows the progress")
-			return ctx.Err()
-		}
-	}
+		return isReplaced(change, keepOld), line, err
+	})
 }
 
 func isReplaced(change *pb.AuthorityChange, keepOld bool) bool {
