@@ -13,30 +13,34 @@ import (
 // findLeaderTimeout bounds the search for the leader.
 const findLeaderTimeout = 10 * time.Second
 
-// ConnectLeader returns an admin client and the leader's admin address. It finds the leader through the address in
-// named, or else through the cluster's status.
-func (a *App) ConnectLeader(ctx context.Context, named string) (*admin.Client, string, error) {
+// WithLeader runs fn with a client of the admin ports and the leader's address.
+func (a *App) WithLeader(ctx context.Context, fn func(ctx context.Context, c *admin.Client, addr string) error) error {
+	return a.WithLeaderOf(ctx, "", fn)
+}
+
+// WithLeaderOf is WithLeader. It finds the leader through the admin address in named, or else through the cluster's status.
+func (a *App) WithLeaderOf(ctx context.Context, named string, fn func(ctx context.Context, c *admin.Client, addr string) error) error {
 	finding, cancel := context.WithTimeout(ctx, findLeaderTimeout)
 	defer cancel()
 	source, err := a.Trust()
 	if err != nil {
-		return nil, "", err
+		return err
 	}
 	key, err := a.Key()
 	if err != nil {
-		return nil, "", err
+		return err
 	}
 	c := admin.NewTLSClient(protocol.ID{}, source)
+	defer c.Close()
 	c.UseKey(key)
 	addr, err := a.findLeaderAdmin(finding, c, named)
 	if err != nil && finding.Err() != nil && ctx.Err() == nil {
 		err = NoLeaderWithin(findLeaderTimeout)
 	}
 	if err != nil {
-		c.Close()
-		return nil, "", err
+		return err
 	}
-	return c, addr, nil
+	return fn(ctx, c, addr)
 }
 
 func (a *App) findLeaderAdmin(ctx context.Context, c *admin.Client, named string) (string, error) {
@@ -72,14 +76,4 @@ func (a *App) findLeaderAdmin(ctx context.Context, c *admin.Client, named string
 // NoLeaderWithin returns the error for a timeout while searching for the leader.
 func NoLeaderWithin(d time.Duration) error {
 	return protocol.Errorf(protocol.Unavailable, "no leading metaserver has responded within %s", text.Duration(d))
-}
-
-// WithLeader runs fn with a client of the admin ports and the leader's address.
-func (a *App) WithLeader(ctx context.Context, fn func(ctx context.Context, c *admin.Client, addr string) error) error {
-	c, addr, err := a.ConnectLeader(ctx, "")
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	return fn(ctx, c, addr)
 }

@@ -66,20 +66,17 @@ func putBlock(ctx context.Context, a *app.App, from string) error {
 		return protocol.Errorf(protocol.TooLarge, "the input is larger than a block, which has at most %s; store it as an object with `ashlar put`",
 			text.Size(protocol.MaxBlockSize))
 	}
-	c, err := a.OpenClient(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	hash, err := c.PutBlock(ctx, plain)
-	if err != nil {
-		return err
-	}
-	if a.Screen.JSON {
-		return a.Screen.PrintJSONLine(map[string]any{"hash": hash, "size": len(plain)})
-	}
-	a.Screen.Printf("%s\n", hash)
-	return nil
+	return a.WithClient(ctx, func(c *client.Client) error {
+		hash, err := c.PutBlock(ctx, plain)
+		if err != nil {
+			return err
+		}
+		if a.Screen.JSON {
+			return a.Screen.PrintJSONLine(map[string]any{"hash": hash, "size": len(plain)})
+		}
+		a.Screen.Printf("%s\n", hash)
+		return nil
+	})
 }
 
 // runForBlock makes the RunE of a command whose first argument is a hash. run gets the other arguments.

@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/app/terminal"
 	"github.com/ashlar/ashlar/cmd/internal/recovery/backup"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -44,7 +45,13 @@ func clusterBackupCommand(a *app.App) *cobra.Command {
 			if intoBlocks {
 				return cmdutil.WithClient(cmd, a, func(c *client.Client) error { return backUpIntoBlocks(cmd.Context(), a, c) })
 			}
-			if err := writeBackup(cmd.Context(), a, named, args[0], plain); err != nil {
+			if err := checkBackupPlace(a, args[0]); err != nil {
+				return err
+			}
+			err := a.WithLeaderOf(cmd.Context(), named, func(ctx context.Context, c *admin.Client, addr string) error {
+				return writeBackup(ctx, a, c, addr, args[0], plain)
+			})
+			if err != nil {
 				return err
 			}
 			a.Screen.Notef("this backup has only the metadata, and no blocks: it does not help if the disks are lost; `ashlar export TARGET` backs up the objects")
@@ -67,15 +74,7 @@ func backUpIntoBlocks(ctx context.Context, a *app.App, c *client.Client) error {
 		"backed up the metadata of version %s into the cluster's blocks\n", version)
 }
 
-func writeBackup(ctx context.Context, a *app.App, named, path string, plain bool) error {
-	if err := checkBackupPlace(a, path); err != nil {
-		return err
-	}
-	c, addr, err := a.ConnectLeader(ctx, named)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func writeBackup(ctx context.Context, a *app.App, c *admin.Client, addr, path string, plain bool) (err error) {
 	var b backup.Written
 	write := func(out io.Writer) (err error) {
 		b, err = backup.Write(ctx, c, addr, out, plain)

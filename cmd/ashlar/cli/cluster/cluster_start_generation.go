@@ -54,7 +54,9 @@ func clusterStartGenerationCommand(a *app.App) *cobra.Command {
 					"nothing was changed; read what this command does, and confirm it with --yes.\n\n%s", generationHelp)
 			}
 			q.IfMet = ifGiven(cmd, "if-met", met)
-			return startGeneration(cmd.Context(), a, named, q)
+			return a.WithLeaderOf(cmd.Context(), named, func(ctx context.Context, c *admin.Client, addr string) error {
+				return startGeneration(ctx, a, c, addr, q)
+			})
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "start the generation; this cannot be undone")
@@ -66,12 +68,7 @@ func clusterStartGenerationCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-func startGeneration(ctx context.Context, a *app.App, named string, q admin.StartGeneration) error {
-	c, addr, err := a.ConnectLeader(ctx, named)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func startGeneration(ctx context.Context, a *app.App, c *admin.Client, addr string, q admin.StartGeneration) error {
 	g, err := c.StartGeneration(ctx, addr, q)
 	if err != nil {
 		return err
