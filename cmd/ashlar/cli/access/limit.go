@@ -43,17 +43,12 @@ func limitSetCommand(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		edit := func(l *pb.Limit) {
-			for f, n := range values {
-				*f.In(l) = n
-			}
-		}
-		return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error { return setLimit(ctx, a, c, ref, edit) })
+		return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error { return setLimit(ctx, a, c, ref, values.Edit) })
 	})
 }
 
-func parseLimitFlags(a *app.App, cmd *cobra.Command, ref *pb.IdentityRef) (map[*identitysetting.LimitField]uint64, error) {
-	values := map[*identitysetting.LimitField]uint64{}
+func parseLimitFlags(a *app.App, cmd *cobra.Command, ref *pb.IdentityRef) (identitysetting.LimitValues, error) {
+	values := identitysetting.LimitValues{}
 	for _, f := range identitysetting.LimitFields {
 		if !config.IsGiven(cmd, f.Name) {
 			continue

@@ -59,15 +59,6 @@ func findLimitedKey(r *web.Request, input string) (string, error) {
 	return key.GetId(), err
 }
 
-func (s subject) listFields() (fields []*identitysetting.LimitField) {
-	for _, f := range identitysetting.LimitFields {
-		if !f.IsQuota || s.Scope == identities.ScopeOwner {
-			fields = append(fields, f)
-		}
-	}
-	return fields
-}
-
 type limitView struct {
 	subject
 	Exists        bool
@@ -91,7 +82,7 @@ func showLimit(r *web.Request) error {
 	if v.Usage, v.Exists, err = identitysetting.FindLimited(r.Context(), r.Admin, ref); err != nil {
 		return err
 	}
-	for _, f := range s.listFields() {
+	for _, f := range identitysetting.LimitFieldsOf(s.Scope) {
 		in := input{Name: f.Name, Label: strings.ToUpper(f.Label[:1]) + f.Label[1:], Help: f.Help}
 		if n := *f.In(cmp.Or(stored.GetLimit(), &pb.Limit{})); n > 0 {
 			in.Value = f.Text(n)
@@ -115,9 +106,9 @@ func saveLimit(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	edited, next := map[*identitysetting.LimitField]uint64{}, "/load/rates"
+	edited, next := identitysetting.LimitValues{}, "/load/rates"
 	warnings := ""
-	for _, f := range s.listFields() {
+	for _, f := range identitysetting.LimitFieldsOf(s.Scope) {
 		text := strings.TrimSpace(r.PostFormValue(f.Name))
 		if text == r.PostFormValue("shown-"+f.Name) {
 			continue
@@ -132,11 +123,7 @@ func saveLimit(r *web.Request) error {
 			next = "/load/quotas"
 		}
 	}
-	_, changed, err := r.Admin.SetLimit(r.Context(), ref, func(l *pb.Limit) {
-		for f, n := range edited {
-			*f.In(l) = n
-		}
-	})
+	_, changed, err := r.Admin.SetLimit(r.Context(), ref, edited.Edit)
 	switch {
 	case err != nil:
 		return err

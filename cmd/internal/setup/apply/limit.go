@@ -57,10 +57,8 @@ func (s *Setup) parseLimits(n node) error {
 func (s *Setup) parseLimit(scope string, e entry) (w wantedLimit, err error) {
 	w = wantedLimit{scope: scope, name: e.key.Value, values: map[*identitysetting.LimitField]uint64{}}
 	var known []string
-	for _, f := range identitysetting.LimitFields {
-		if !f.IsQuota || scope == identities.ScopeOwner {
-			known = append(known, f.Name)
-		}
+	for _, f := range identitysetting.LimitFieldsOf(scope) {
+		known = append(known, f.Name)
 	}
 	switch at := slices.IndexFunc(s.keys, func(k wantedKey) bool { return k.name == w.name || k.id == w.name }); {
 	case scope == identities.ScopeUser:

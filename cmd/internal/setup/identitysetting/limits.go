@@ -3,6 +3,7 @@ package identitysetting
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/client/admin"
@@ -50,6 +51,21 @@ var LimitFields = []*LimitField{
 		Name: "bandwidth", Label: "bytes per second", Help: "size that each gateway transfers per second, as in 50MiB or 400Mbit, or off", isSize: true,
 		In: func(l *pb.Limit) *uint64 { return &l.BytesPerSecond },
 	},
+}
+
+// LimitFieldsOf returns the values that the limit of an owner, a user or a key can have.
+func LimitFieldsOf(scope string) []*LimitField {
+	return slices.DeleteFunc(slices.Clone(LimitFields), func(f *LimitField) bool { return f.IsQuota && scope != identities.ScopeOwner })
+}
+
+// LimitValues has new values for some fields of a limit.
+type LimitValues map[*LimitField]uint64
+
+// Edit puts the values into l, and keeps its others.
+func (values LimitValues) Edit(l *pb.Limit) {
+	for f, n := range values {
+		*f.In(l) = n
+	}
 }
 
 // Parse reads a value, or off, which is 0. A rate may end in /s. The error continues the sentence "NAME must be".
