@@ -133,7 +133,7 @@ var rooms = []room{
 		withSDK("metaserver/state", program+"recovery/backup", program+"recovery/inventory", program+"recovery/giveup",
 			program+"server/disks", program+"server/ports", program+"server/repair"),
 	},
-	{program + "server", withSDK(program+"app", "blockserver", "metaserver", "metaserver/api/admin", program+"setup/apply", program+"console", program+"console/overview", program+"console/web", program+"recovery/giveup",
+	{program + "server", withSDK(program+"app", program+"app/spill", "blockserver", "metaserver", "metaserver/api/admin", program+"setup/apply", program+"console", program+"console/overview", program+"console/web", program+"recovery/giveup",
 		program+"report/movestatus", program+"server/...")},
 
 	// The console. It knows nothing of the server, and its sections meet only in web.
