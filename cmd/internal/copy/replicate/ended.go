@@ -49,14 +49,14 @@ func (k *keyCopy) followEnds(ctx context.Context, rejoined client.Version) error
 	// Groups come before users, because a disabled group may leave its members no more rights than at the source.
 	ordered := slices.SortedStableFunc(slices.Values(here.all), func(a, b *pb.Identity) int { return cmp.Compare(rankOfKind(a), rankOfKind(b)) })
 	for _, own := range ordered {
-		switch theirs := e.theirs.byID[own.GetId()]; {
-		case theirs == nil && deleted[identities.StandbyID(own.GetId())]:
+		id := identities.StandbyID(own.GetId())
+		if err := e.recordDisabling(ctx, own, cmp.Or(e.copied[own.GetId()], e.stored[id])); err != nil {
+			return err
+		}
+		if theirs := e.theirs.byID[own.GetId()]; theirs != nil {
+			err = e.followChange(ctx, own, theirs)
+		} else if deleted[id] {
 			err = e.followDeletion(ctx, own)
-		case theirs == nil || own.GetDisabled() || !canBeDisabled(own):
-		case theirs.GetDisabled():
-			err = e.followDisabling(ctx, own, e.copied[own.GetId()])
-		default:
-			err = e.followRestriction(ctx, own, theirs)
 		}
 		if err != nil {
 			return err
@@ -73,33 +73,70 @@ func canBeDisabled(x *pb.Identity) bool {
 	return x.GetKind() != identities.Policy && x.GetKind() != identities.Limit
 }
 
+// followChange compares own with the source's identity, which is nil if the source has deleted it.
+func (e *endedAccess) followChange(ctx context.Context, own, theirs *pb.Identity) error {
+	switch {
+	case own.GetDisabled() || !canBeDisabled(own):
+		return nil
+	case theirs == nil || theirs.GetDisabled():
+		return e.followDisabling(ctx, own)
+	}
+	return e.followRestriction(ctx, own, theirs)
+}
+
 // followDisabling disables own, or reports why it stays.
-func (e *endedAccess) followDisabling(ctx context.Context, own *pb.Identity, standby *pb.StandbyKey) error {
+func (e *endedAccess) followDisabling(ctx context.Context, own *pb.Identity) error {
 	switch {
 	case e.ofOperators[own.GetId()]:
 		e.widerHere = append(e.widerHere, identities.Title(own))
 	case hasChangedSince(own, e.rejoined):
 		e.stillInForce = append(e.stillInForce, identities.Title(own))
 	default:
-		return e.disable(ctx, own, standby)
+		return e.disable(ctx, own)
 	}
 	return nil
 }
 
 // disable disables own, and records that in its standby copy, unless own has other changes that the source lacks. Without
-// that record, a promotion would mistake the disabling for an operator's change, and keep it.
-func (e *endedAccess) disable(ctx context.Context, own *pb.Identity, standby *pb.StandbyKey) error {
+// that record, a promotion would mistake the disabling for an operator's change, and keep it. The record needs the new
+// version, so Key.Inactive notes the intent first, in case the process dies between the two writes.
+func (e *endedAccess) disable(ctx context.Context, own *pb.Identity) error {
+	standby := e.copied[own.GetId()]
+	if standby == nil { // Copying it has failed, which the run reports.
+		return nil
+	}
+	if !isPrincipal(own) && e.targetLevel < 10 { // The promotion of release 0.9 would not enable it.
+		e.stillInForce = append(e.stillInForce, identities.Title(own))
+		return nil
+	}
 	unsent, err := e.findUnsent()
 	if err != nil {
 		return err
 	}
+	if !unsent[identities.StandbyID(own.GetId())] {
+		standby.Key.Inactive = true
+		if err := e.store(ctx, standby, ""); err != nil {
+			return err
+		}
+	}
 	own.Disabled = true
 	resp, err := admin.New(e.Target).PutIdentity(ctx, &pb.IdentityPutRequest{Identity: own, IfVersion: own.GetVersion()})
-	if err != nil || unsent[identities.StandbyID(own.GetId())] || standby == nil {
+	if err != nil {
 		return err
 	}
 	own.Version = resp.GetIdentity().GetVersion()
-	standby.Key.Version = own.Version
+	return e.recordDisabling(ctx, own, standby)
+}
+
+// recordDisabling replaces the intent of disable with its result, also after an interrupted run.
+func (e *endedAccess) recordDisabling(ctx context.Context, own *pb.Identity, standby *pb.StandbyKey) error {
+	if !standby.GetKey().GetInactive() || !bytes.Equal(standby.GetSource(), e.source[:]) {
+		return nil
+	}
+	standby.Key.Inactive = false
+	if own.GetDisabled() {
+		standby.Key.Version = own.GetVersion()
+	}
 	return e.store(ctx, standby, "")
 }
 
@@ -121,10 +158,19 @@ func (e *endedAccess) followDeletion(ctx context.Context, own *pb.Identity) erro
 			return err
 		}
 	}
-	if own.GetDisabled() || !canBeDisabled(own) {
+	e.copied[own.GetId()] = stored
+	return e.followChange(ctx, own, e.findReplacement(own))
+}
+
+// findReplacement returns the group or provider that the source has created again after deleting own, or nil. A promotion
+// stores it under the id of own, so that id counts as deleted in every later run.
+func (e *endedAccess) findReplacement(own *pb.Identity) *pb.Identity {
+	namesake := e.theirs.byName[nameOf(own.GetKind(), own.GetOwner(), own.GetName())]
+	isAnotherHere := e.here.byID[namesake.GetId()] != nil
+	if isPrincipal(own) || isAnotherHere || namesake.GetProvider().GetIssuer() != own.GetProvider().GetIssuer() {
 		return nil
 	}
-	return e.followDisabling(ctx, own, stored)
+	return namesake
 }
 
 // followRestriction disables own if the source has taken a right from it. Rights that were given here stay.
@@ -132,7 +178,7 @@ func (e *endedAccess) followRestriction(ctx context.Context, own, theirs *pb.Ide
 	if e.includes(theirs, own, func(*pb.Identity) bool { return false }) {
 		return nil
 	}
-	if e.isOperator(own) || hasChangedSince(own, e.rejoined) {
+	if e.isOperator(own) || e.isOperator(theirs) || hasChangedSince(own, e.rejoined) {
 		e.widerHere = append(e.widerHere, identities.Title(own))
 		return nil
 	}
@@ -148,7 +194,7 @@ func (e *endedAccess) followRestriction(ctx context.Context, own, theirs *pb.Ide
 		e.widerHere = append(e.widerHere, identities.Title(own))
 		return nil
 	}
-	return e.disable(ctx, own, e.copied[own.GetId()])
+	return e.disable(ctx, own)
 }
 
 // isOperator reports whether the operators of this cluster could be locked out by disabling x.
@@ -218,9 +264,9 @@ func (e *endedAccess) addPolicy(to *access.Rights, parse func([]byte) (*access.P
 }
 
 // isDisabledBySource reports whether the source may override an identity that is disabled here. It may if disable made the
-// last change, or if a user or role is disabled at both sites, so that the source's version grants no access.
+// last change or was interrupted, or if a user or role is disabled at both sites, so that the source's version grants no access.
 func isDisabledBySource(own *pb.Identity, standby *pb.StandbyKey) bool {
-	isRecorded := pbversion.From(standby.GetKey().GetVersion()) == pbversion.From(own.GetVersion())
+	isRecorded := standby.GetKey().GetInactive() || pbversion.From(standby.GetKey().GetVersion()) == pbversion.From(own.GetVersion())
 	isDisabledThere := isPrincipal(own) && standby.GetIdentity().GetDisabled()
 	return own.GetDisabled() && (isRecorded || isDisabledThere)
 }

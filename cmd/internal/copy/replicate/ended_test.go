@@ -1,6 +1,7 @@
 package replicate
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,6 +20,13 @@ func TestEndedAccess(t *testing.T) {
 	startSites(t).with("identities", client.BucketChange{}, testRestrictedIdentities)
 	startSites(t).with("keys", client.BucketChange{}, testRestrictedKeys)
 	startSites(t).with("own decisions", client.BucketChange{}, testOwnDecisionsAreReported)
+}
+
+// TestNobodyIsLockedOut has sites like TestEndedAccess.
+func TestNobodyIsLockedOut(t *testing.T) {
+	tier.Need(t, tier.CI)
+	startSites(t).with("unfinished", client.BucketChange{}, testUnfinishedDisabling)
+	startSites(t).with("replaced", client.BucketChange{}, testNewOperatorAndNewGroup)
 }
 
 // member is a user who may read through a group and a policy, all of the same name.
@@ -186,5 +194,96 @@ func testOwnDecisionsAreReported(s *sites) {
 	s.check(admin.New(a).SetKeyActive(ctx, ann.key, false))
 	if lacks := follow().Lacks; lacks != "" {
 		s.Errorf("after the remedy: %s", lacks)
+	}
+}
+
+func testUnfinishedDisabling(s *sites) {
+	ctx, a, b := s.Context(), s.source, s.target
+	uncopied, early, late, barred := s.addMember("uncopied"), s.addMember("early"), s.addMember("late"), s.addMember("barred")
+	follow := s.failOver()
+	rejoined := s.status(b).Complete
+	follow()
+	setDisabled := func(c *client.Client, ref *pb.IdentityRef, disabled bool) {
+		s.changeIdentity(c, ref, func(x *pb.Identity) { x.Disabled = disabled })
+	}
+	copyOnly := func() *keyCopy { // Without the version of the rejoin, it disables nothing.
+		k, err := newReplicator(s.config(Config{Source: b, Target: a})).copyKeys(ctx, following{})
+		s.must(err)
+		k.stillInForce = nil
+		return k
+	}
+
+	setDisabled(b, uncopied.user, true)
+	setDisabled(b, uncopied.group, true)
+	k := copyOnly()
+	delete(k.copied, uncopied.user.GetId()) // as after a failed fetch
+	k.targetLevel = 9
+	s.must(k.followEnds(ctx, rejoined))
+	if s.findIdentity(a, uncopied.user).GetDisabled() {
+		s.Error("a user is disabled without a record")
+	}
+	if s.findIdentity(a, uncopied.group).GetDisabled() || strings.Join(k.stillInForce, ", ") != `group "uncopied"` {
+		s.Errorf("below level 10, a group is disabled or not reported: %q", k.stillInForce)
+	}
+
+	// interrupt stops disable at its write of the identity.
+	interrupt := func(m member) {
+		e := &endedAccess{keyCopy: copyOnly(), findUnsent: func() (map[string]bool, error) { return map[string]bool{}, nil }}
+		own := s.findIdentity(a, m.user)
+		own.Groups = []string{"missing"}
+		if e.disable(ctx, own) == nil {
+			s.Fatal("the write has succeeded")
+		}
+	}
+	interrupt(barred)
+	interrupt(early)
+	setDisabled(a, early.user, true) // The write has arrived, and the process has died.
+	s.changeIdentity(b, early.user, func(x *pb.Identity) { x.Description = "copied again" })
+	follow()
+	setDisabled(a, barred.user, true) // by an operator
+	interrupt(late)
+	setDisabled(a, late.user, true)
+	s.expectOutcomes(Promoter{Target: a})
+	if !s.mayRead(a, early.key, "a") || !s.mayRead(a, late.key, "a") || s.mayRead(a, barred.key, "a") {
+		s.Error("the promotion enables the wrong users")
+	}
+}
+
+func testNewOperatorAndNewGroup(s *sites) {
+	a, b := s.source, s.target
+	s.putIdentity(a, &pb.Identity{Kind: identities.Provider, Name: "company", Provider: &pb.Provider{Issuer: "https://127.0.0.1:1", ClientId: "console"}})
+	s.putIdentity(a, &pb.Identity{Kind: identities.Group, Name: "admins", Grants: grants(access.Admin), Mirror: &pb.Mirror{Provider: "company", Group: "it"}})
+	s.putIdentity(a, &pb.Identity{Kind: identities.Group, Name: "sales", Grants: grants(access.Read), Mirror: &pb.Mirror{Provider: "company", Group: "sales"}})
+	moved := s.putIdentity(a, &pb.Identity{
+		Kind: identities.User, Name: "op", Account: &pb.Account{Provider: "company", Subject: "1", ClaimedGroups: []string{"sales"}, SignedInUnixMs: 1},
+	})
+	same, narrowed, ann := s.addMember("same"), s.addMember("narrowed"), s.addMember("ann")
+	follow := s.failOver()
+
+	s.changeIdentity(b, moved, func(x *pb.Identity) { x.Account.ClaimedGroups = []string{"it"} })
+	for m, attached := range map[member][]string{same: {"same"}, narrowed: nil} {
+		s.changeIdentity(b, m.user, func(x *pb.Identity) { x.Groups = nil })
+		s.must(admin.New(b).DeleteIdentity(s.Context(), &pb.IdentityDeleteRequest{Identity: m.group}))
+		s.putIdentity(b, &pb.Identity{Kind: identities.Group, Name: m.group.GetName(), Attached: attached})
+		s.changeIdentity(b, m.user, func(x *pb.Identity) { x.Groups = []string{m.group.GetName()} })
+	}
+	s.putIdentity(a, &pb.Identity{Kind: identities.Group, Name: "taken", Grants: grants(access.Write)})
+	s.putIdentity(b, &pb.Identity{Kind: identities.Group, Name: "taken"})
+	s.changeIdentity(b, ann.user, func(x *pb.Identity) { x.Groups = []string{"taken"} })
+	for range 2 {
+		if follow(); s.findIdentity(a, moved).GetDisabled() {
+			s.Error("a person who has joined the operators is locked out")
+		}
+		if !s.mayRead(a, same.key, "a") || s.mayRead(a, narrowed.key, "a") {
+			s.Error("a group that was created again is not compared with its new rights")
+		}
+	}
+	_, done, err := Promoter{Target: a}.Promote(s.Context(), s.bucket)
+	s.must(err)
+	if !slices.ContainsFunc(done, func(p KeyPromotion) bool { return strings.Contains(p.Why, "ashlar user set ann --disabled=false") }) {
+		s.Errorf("the promotion does not say that a user stays disabled: %+v", done)
+	}
+	if s.findIdentity(a, narrowed.group).GetDisabled() {
+		s.Error("the promotion has not enabled a group that was created again")
 	}
 }

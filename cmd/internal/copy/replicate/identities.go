@@ -78,7 +78,7 @@ func (k *keyCopy) copyIdentity(ctx context.Context, x *pb.Identity) error {
 	}
 	next := &pb.StandbyKey{Key: &pb.KeyInfo{Id: id}, Identity: withoutAdmin(resp.GetIdentities()[0])}
 	if isOurs {
-		next.Key.Version = stored.GetKey().GetVersion()
+		next.Key.Version, next.Key.Inactive = stored.GetKey().GetVersion(), stored.GetKey().GetInactive()
 	}
 	k.copied[x.GetId()] = next
 	return k.store(ctx, next, "")

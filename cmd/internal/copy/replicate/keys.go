@@ -32,8 +32,8 @@ type keyCopy struct {
 	// stored has the standby keys by id. Keys that the source still has are removed from the map.
 	stored map[string]*pb.StandbyKey
 	source protocol.ID
-	// targetKnowsBindings is set from feature level 10 on.
-	targetKnowsBindings bool
+	// targetLevel is the target's feature level.
+	targetLevel uint32
 	// current has the source's keys whose standby keys are up to date. A promotion would activate them.
 	current []*pb.KeyInfo
 	omitted omissions
@@ -61,7 +61,7 @@ func (r *replicator) copyKeys(ctx context.Context, source following) (k *keyCopy
 	if err != nil {
 		return k, err
 	}
-	k.targetKnowsBindings = status.GetFeatureLevel() >= 10
+	k.targetLevel = status.GetFeatureLevel()
 	var keys []*pb.KeyInfo
 	if err := listKeys(ctx, k.askSource, func(key *pb.KeyInfo) { keys = append(keys, key) }); err != nil {
 		return k, err
@@ -197,7 +197,7 @@ func (k *keyCopy) copyKey(ctx context.Context, key *pb.KeyInfo) error {
 // user is renamed, and when it gets its first bindings.
 func (k *keyCopy) isUpToDate(stored *pb.StandbyKey, key *pb.KeyInfo) bool {
 	own := stored.GetKey()
-	lacksBindings := k.targetKnowsBindings && !proto.Equal(own.GetBindings(), key.GetBindings())
+	lacksBindings := k.targetLevel >= 10 && !proto.Equal(own.GetBindings(), key.GetBindings())
 	return bytes.Equal(stored.GetSource(), k.source[:]) && own.GetUser() == key.GetUser() && !lacksBindings &&
 		pbversion.From(own.GetVersion()) == pbversion.From(key.GetVersion())
 }
@@ -264,12 +264,8 @@ func (k *keyCopy) endSecrets(ctx context.Context, valid map[string]*pb.KeyInfo, 
 		keepsOldSecret := key.GetOldSecretEndsUnixMs() != 0 && !key.GetInactive()
 		return valid[key.GetId()] == nil || keepsOldSecret || k.isChecked(key)
 	})
-	if rejoined.IsZero() || len(unchecked) == 0 {
+	if rejoined.IsZero() || len(unchecked) == 0 || k.targetLevel < 10 { // An older leader would promote the keys.
 		return nil
-	}
-	status, err := k.Target.Status(ctx)
-	if err != nil || status.GetFeatureLevel() < 10 { // An older leader would promote the keys.
-		return err
 	}
 	unsent, err := findUnsentKeys(ctx, k.Target)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/internal/setup/identitysetting"
+	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -107,6 +108,9 @@ func (m *identityPromotion) run(ctx context.Context) (err error) {
 		if done.Outcome, done.Why, err = m.promote(ctx, x); err != nil {
 			done.Outcome, done.Why = KeyFailed, err.Error()
 		}
+		if done.Outcome == KeyFailed {
+			done.Why += m.describeDisabling(x)
+		}
 		if m.arrived[x.GetId()] = done.Outcome != KeyFailed && done.Outcome != protocol.KeyKept; !m.arrived[x.GetId()] {
 			m.keepStandby(x)
 		}
@@ -125,6 +129,17 @@ func isUnreferenced(x *pb.Identity) bool { return isPrincipal(x) || x.GetKind() 
 
 func describePromotion(x *pb.Identity) KeyPromotion {
 	return KeyPromotion{Kind: identities.KindName(x.GetKind()), Owner: x.GetOwner(), ID: x.GetId(), Name: x.GetName()}
+}
+
+// describeDisabling returns an addition to the reason why x is left out, if it therefore stays disabled, or "".
+func (m *identityPromotion) describeDisabling(x *pb.Identity) string {
+	own := cmp.Or(m.here.byID[x.GetId()], m.here.byName[nameOf(x.GetKind(), x.GetOwner(), x.GetName())])
+	if x.GetDisabled() || !isDisabledBySource(own, m.standby[own.GetId()]) {
+		return ""
+	}
+	enable := advice.Join("ashlar", identitysetting.KindOf(own).Name(), "set", own.GetName(), "--disabled=false", "--owner", own.GetOwner())
+	return fmt.Sprintf("; replication has disabled it here, and it stays so until you remove that cause and promote again, "+
+		"or enable it with its old rights: `%s`", enable)
 }
 
 // whyKept returns why an identity of this cluster must stay as it is, or "".

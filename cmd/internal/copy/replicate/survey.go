@@ -145,7 +145,7 @@ func (r *replicator) surveyKeys(ctx context.Context, source following) (k *keyCo
 		lacks = append(lacks, "not all keys are copied: "+err.Error())
 	}
 	if len(k.stillInForce) > 0 {
-		lacks = append(lacks, "the source has revoked, deleted or disabled these, and they stay in force until you do that here: "+nameSome(k.stillInForce))
+		lacks = append(lacks, "the source has revoked, deleted, disabled or restricted these, and they stay in force until you do that here: "+nameSome(k.stillInForce))
 	}
 	if len(k.widerHere) > 0 {
 		notes = append(notes, "these allow more here than at the source, because they were changed here or serve operators: "+nameSome(k.widerHere))
