@@ -22,7 +22,7 @@ import (
 //
 //   - a name that is no valid path (fs.ValidPath), such as "a//b" or "../a"
 //   - an object "a/" with content; an empty one only makes the directory "a" exist
-//   - "a/b" beside an object "a", although it can be opened
+//   - "a/b" or even an empty "a/" beside an object "a", although "a/b" can be opened
 //
 // ReadDir of their directory returns the other entries, and then an error that matches fs.ErrInvalid. So a walk or
 // os.CopyFS never succeeds without them. Glob matches the other entries.
