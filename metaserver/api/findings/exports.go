@@ -61,5 +61,5 @@ func forgetExport(e *pb.LastExport, condition string) advice.Step {
 }
 
 func dismissIncidents(e *pb.LastExport, condition string) advice.Step {
-	return advice.Run(condition, "export", "forget", e.GetTarget(), "--warnings").Else()
+	return advice.Run(condition+", which also accepts any lost files of the export", "export", "forget", e.GetTarget(), "--warnings").Else()
 }

@@ -29,13 +29,20 @@ func (w *writer) updateLosses(ctx context.Context) error {
 		if slices.Contains(dismissed, run.Time.UnixMilli()) {
 			w.manifest.AcceptedRun = max(w.manifest.AcceptedRun, run.Number)
 		}
-		if slices.Contains(w.lostRunFiles, run.Buckets) {
-			run.LostIn = cmp.Or(run.LostIn, w.run.Number)
-		} else {
-			run.LostIn = 0
+		run.LostIn = w.dateLoss(run.Buckets, run.LostIn)
+		if run.Identities != nil {
+			run.IdentitiesLostIn = w.dateLoss(*run.Identities, run.IdentitiesLostIn)
 		}
 	}
 	return nil
+}
+
+// dateLoss returns the first run that has found a file of a run lost, or zero if it has an intact copy.
+func (w *writer) dateLoss(file Ref, lostIn int64) int64 {
+	if !slices.Contains(w.lostRunFiles, file) {
+		return 0
+	}
+	return cmp.Or(lostIn, w.run.Number)
 }
 
 // findUnacceptedLosses calls found for each lost file of a bucket that a kept run needs, unless all were accepted.
@@ -58,13 +65,21 @@ func (r *Reader) findUnacceptedLosses(ctx context.Context, bucket string, found 
 
 // reportLosses needs the committed manifest, from which the expired runs are gone.
 func (w *writer) reportLosses(ctx context.Context) error {
-	remedy := fmt.Sprintf("Runs fail until the files are back or no kept run needs them. To accept the loss, run `%s`",
+	remedy := fmt.Sprintf("Runs fail until the files are back or no kept run needs them. To accept the loss, wait for the end of this run, and run `%s`",
 		advice.Join("ashlar", "export", "forget", lastrun.Label(w.Target.Name()), "--warnings"))
 	// A loss that has counted as a problem of this run only gets its remedy.
 	report := func(hasCounted bool, bucket, loss string) {
 		w.notify(Notice{Bucket: bucket, Problem: !hasCounted, Text: loss + ". " + remedy})
 	}
+	// Runs with equal identities share a file, so this run may have written a lost one again.
+	skipped := runList{w.manifest.Runs.last()}.refs()
 	for _, run := range w.manifest.Runs {
+		if run.IdentitiesLostIn > 0 && !w.manifest.isAccepted(run.IdentitiesLostIn) && !slices.Contains(skipped, *run.Identities) {
+			skipped = append(skipped, *run.Identities)
+			w.lostFiles++
+			report(false, "", fmt.Sprintf("the keys and identities of run %d cannot be restored, because both copies of %q are missing or damaged",
+				run.Number, run.Identities.File))
+		}
 		if run.LostIn > 0 && !w.manifest.isAccepted(run.LostIn) {
 			w.lostFiles++
 			report(w.lastRunDamaged && run.Number+1 == w.run.Number, "",

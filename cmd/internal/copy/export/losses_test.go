@@ -1,6 +1,7 @@
 package export
 
 import (
+	"context"
 	"os"
 	"strings"
 	"testing"
@@ -11,7 +12,11 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-func (w *world) acceptLosses() { must(lastrun.Dismiss(w.Context(), w.c, w.dir)) }
+func (w *world) acceptLosses() (maxLost uint64) {
+	_, maxLost, err := lastrun.Dismiss(w.Context(), w.c, w.dir)
+	check(err)
+	return maxLost
+}
 
 // loseFile exports an object, and then removes it from the cluster and the target. putBack restores the file.
 func (w *world) loseFile(object string) (putBack func()) {
@@ -99,18 +104,41 @@ func TestAcceptingOneDiskLeavesAnotherAtItsPath(t *testing.T) {
 	w.expectProblems(&faulty{}, 1)
 }
 
-func TestARefusedFileFailsEachRun(t *testing.T) {
+func TestLostIdentitiesFailEachRunUntilTheyAreAccepted(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.cfg.Identities, w.cfg.AllowUnencrypted = secretIdentities, true
+	w.export()
+	lose := func() {
+		file := w.open().Runs()[0].Identities.File
+		check(os.Remove(w.path(file)))
+		check(os.Remove(w.path(copyOf(file))))
+	}
+	lose()
+	w.expectProblems(&faulty{}, 0) // It writes the same file again.
+	w.equal("identities", "secret", string(must(w.open().Identities(w.Context(), w.open().Runs()[0]))))
+
+	lose()
+	w.cfg.Identities = func(context.Context, *client.Client) ([]byte, []string, error) { return []byte("changed"), nil, nil }
+	for range 2 {
+		w.expectProblems(&faulty{}, 1)
+		w.expectNotice("the keys and identities of run 1 cannot be restored")
+	}
+	w.equal("the accepted files", uint64(1), w.acceptLosses())
+	w.expectProblems(&faulty{}, 0)
+	w.equal("the accepted files without a loss", uint64(0), w.acceptLosses())
+}
+
+func TestARefusedFileFailsTheRunThatMeetsIt(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	for _, name := range []string{"a", "b", "c"} {
 		w.put("plain/"+name, name)
 	}
 	w.export()
-	for range 2 {
-		w.expectProblems(&faulty{forbidden: "plain/b"}, 1)
-		w.expectNotice("--verify 0")
-		w.equal("the name after which the next share begins", "a", w.open().manifest.Catalogs["plain"].Verified)
-	}
+	w.expectProblems(&faulty{forbidden: "plain/b"}, 1)
+	w.expectNotice("--verify 0")
+	w.equal("the name after which the next share begins", "c", w.open().manifest.Catalogs["plain"].Verified)
 	w.expectProblems(&faulty{}, 0)
 	w.cfg.VerifyPercent = new(0.0)
 	w.expectProblems(&faulty{forbidden: "plain/b"}, 0)

@@ -61,8 +61,10 @@ type Run struct {
 	// Expired means that the run stays only for its identities and for the buckets in Retains.
 	Expired bool     `json:"expired,omitempty"`
 	Retains []string `json:"retains,omitempty"`
-	// LostIn is the run that has found that the file Buckets has no intact copy, or zero.
-	LostIn int64 `json:"lost_in,omitempty"`
+	// LostIn is the run that has found that the file Buckets has no intact copy, or zero. IdentitiesLostIn is the same
+	// for the file Identities.
+	LostIn           int64 `json:"lost_in,omitempty"`
+	IdentitiesLostIn int64 `json:"identities_lost_in,omitempty"`
 }
 
 // Ref names an immutable metadata file.

@@ -75,16 +75,13 @@ func (w *writer) verifyShare(ctx context.Context, bucket string) error {
 	}
 	var suspects atomic.Int64
 	var refusal sync.Once
-	var retryAfter *string
 	var search twinSearch
-	produce := func(submit func(dueFile) error) error { return w.chooseShare(ctx, bucket, budget, submit) }
-	err := inParallel(ctx, w.Parallel, produce, func(ctx context.Context, due dueFile) error {
-		e := due.Entry
+	produce := func(submit func(Entry) error) error { return w.chooseShare(ctx, bucket, budget, submit) }
+	err := inParallel(ctx, w.Parallel, produce, func(ctx context.Context, e Entry) error {
 		switch agrees, err := w.verifyContent(ctx, e); {
 		case isUnreadable(err):
 			w.countDamage()
 			refusal.Do(func() {
-				retryAfter = &due.after
 				w.problemf(bucket, "the target refuses to read files such as that of %s: %v. Make them readable, "+
 					"or add --verify 0 if the target archives its files", e.describe(), err)
 			})
@@ -97,9 +94,6 @@ func (w *writer) verifyShare(ctx context.Context, bucket string) error {
 		}
 		return nil
 	})
-	if retryAfter != nil { // The next run begins with that file, and so fails too until it is readable.
-		w.verified.cursor = *retryAfter
-	}
 	w.verified.suspects = suspects.Load()
 	w.hasSuspects = w.hasSuspects || w.verified.suspects > 0
 	if err != nil {
@@ -108,17 +102,10 @@ func (w *writer) verifyShare(ctx context.Context, bucket string) error {
 	return w.repairFromTwins(ctx, &search)
 }
 
-// dueFile is a file to verify. A share that follows the cursor after begins with its name.
-type dueFile struct {
-	Entry
-	after string
-}
-
 // chooseShare submits the entries after the cursor, and then those up to it, until their weight reaches budget.
-func (w *writer) chooseShare(ctx context.Context, bucket string, budget int64, submit func(dueFile) error) error {
+func (w *writer) chooseShare(ctx context.Context, bucket string, budget int64, submit func(Entry) error) error {
 	start, runs := w.verified.cursor, w.manifest.runsOf(bucket)
 	var files distinctFiles
-	after := start
 	for _, wrapped := range []bool{false, true} {
 		if wrapped && (start == "" || budget <= 0) {
 			break
@@ -133,14 +120,12 @@ func (w *writer) chooseShare(ctx context.Context, bucket string, budget int64, s
 				case wrapped && e.Name > start, budget <= 0 && e.Name != w.verified.cursor:
 					return errStopWalk
 				}
-				if e.Name != w.verified.cursor {
-					after, w.verified.cursor = w.verified.cursor, e.Name
-				}
+				w.verified.cursor = e.Name
 				budget -= weightOf(1, e.Size)
 				if e.SHA256 == "" || !runs.need(e) || !files.add(e) {
 					return nil
 				}
-				return submit(dueFile{e, after})
+				return submit(e)
 			},
 			damaged: func(error) error {
 				w.verified.hasDamagedPage = true

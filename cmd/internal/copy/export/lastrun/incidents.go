@@ -74,15 +74,19 @@ func updateIncidents(e *pb.LastExport, r Run, now time.Time) {
 }
 
 // Dismiss removes the damage and the shrunk buckets from the records of a target, which is named as for Forget. The date
-// of the damage stays, for FindDismissed.
-func Dismiss(ctx context.Context, c *client.Client, name string) (label string, err error) {
+// of the damage stays, for FindDismissed, and so accepts the lost files that a run has reported. maxLost is an upper bound
+// of their number, because a record counts them together with the repaired files.
+func Dismiss(ctx context.Context, c *client.Client, name string) (label string, maxLost uint64, err error) {
 	label, records, err := find(ctx, c, name)
 	for _, e := range records {
+		if e.Failure != "" { // No run completes while a loss is not accepted.
+			maxLost = max(maxLost, e.DamagedFiles)
+		}
 		e.DamagedFiles, e.Shrunk = 0, nil
 		e.CompletedUnixMs = cmp.Or(e.CompletedUnixMs, e.RecordedUnixMs)
 		err = cmp.Or(err, store(ctx, c, e))
 	}
-	return label, err
+	return label, maxLost, err
 }
 
 // FindDismissed returns the starts, in Unix milliseconds, of the runs to a target whose damage the operator has dismissed.
