@@ -1,6 +1,7 @@
 package browse
 
 import (
+	"errors"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
@@ -131,7 +132,8 @@ func restorePrefix(r *web.Request) error {
 	if err == nil {
 		ended, isDone = awaitLastJob(r, job)
 	}
-	if isSpare && (isDone || err != nil) {
+	isRefused := err != nil && !errors.Is(err, client.ErrUnknownOutcome)
+	if isSpare && (isDone || isRefused) {
 		_, _ = r.Client.DeleteSnapshot(ctx, p.Bucket, kept) // otherwise it stays in the list of snapshots
 	}
 	if err != nil {
