@@ -92,7 +92,7 @@ func (a *applier) convertChanged(row *record.Bucket, q *record.PutBucket) {
 	switch {
 	case q.Convert && len(a.cluster.Codes) > 0, from != to && a.isConverting(q.Bucket):
 		a.beginConversion(q.Bucket)
-	case a.addsCopies(from, to) && a.findConvertedRow(q.Bucket, nil) != nil:
+	case a.addsCopies(from, to) && q.Bucket != protocol.GatewayBucket && a.findConvertedRow(q.Bucket, nil) != nil:
 		a.askForPass(q.Bucket)
 	}
 }

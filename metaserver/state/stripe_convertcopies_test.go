@@ -242,3 +242,12 @@ func TestSearchVisitsManyBucketsInSteps(t *testing.T) {
 	slices.Sort(names)
 	b.expectConverting("after the search", names...)
 }
+
+// The parts of uploads have the redundancy of their own buckets.
+func TestHigherFactorSparesTheBucketOfTheGateways(t *testing.T) {
+	b := newReplicatedBed(t, 10)
+	b.mustApply(sizedCommit(protocol.GatewayBucket, "a", 1))
+	raise := &record.PutBucket{Bucket: protocol.GatewayBucket, Redundancy: 5, IfVersion: b.bucketInfo(protocol.GatewayBucket).GetVersion()}
+	b.mustApply(&record.Command{Body: &record.Command_PutBucket{PutBucket: raise}})
+	b.expectConverting("after a higher factor")
+}

@@ -301,7 +301,7 @@ type BucketInfo struct {
 	// The version that made the settings. For default settings it is the version at
 	// which any bucket last returned to the defaults.
 	Version *Version `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
-	// Copies of each block of the bucket's new objects, 1 to 5; 0: the cluster's
+	// Copies of each block of the bucket's objects, 1 to 5; 0: the cluster's
 	// default.
 	Redundancy uint32      `protobuf:"varint,4,opt,name=redundancy,proto3" json:"redundancy,omitempty"`
 	State      BucketState `protobuf:"varint,5,opt,name=state,proto3,enum=ashlar.v1.BucketState" json:"state,omitempty"`

@@ -24,7 +24,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Conversion gives the existing objects of a bucket its code, or its copies in place of a code (state/stripe_convert.go).
+// Conversion gives the existing objects of a bucket its code or its replication factor (state/stripe_convert.go).
 type Conversion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The key of the row at which the pass goes on.
