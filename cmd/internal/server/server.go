@@ -16,6 +16,7 @@
 //   - role gives the same diagnosis to a process with a single role; see [RunRole].
 //   - notify tells the operator of findings.
 //   - gateway is the listener around the S3 gateway.
+//   - fleet drains, removes and gives up nodes and disks.
 //   - tryout runs `ashlar dev` and `ashlar demo`.
 //   - systemd sends readiness messages.
 //   - lostlines counts log lines that could not be written.

@@ -234,7 +234,9 @@ func printImported(a *app.App, m s3.Import, p s3.ImportProgress) {
 		line, will = "would copy "+copied, "to be "
 	}
 	line += countIfAny(p.Unchecked, "without an ETag or checksum that proves the content")
-	line += countIfAny(p.Present, "here already") + countIfAny(p.Updated, will+"updated") + countIfAny(p.Deleted, will+"deleted")
+	line += countIfAny(p.Present, "here already")
+	line += countIfAny(p.Updated, will+"updated")
+	line += countIfAny(p.Deleted, will+"deleted")
 	if p.Problems > 0 {
 		line += "; " + text.Count(uint64(p.Problems), "problem")
 	}

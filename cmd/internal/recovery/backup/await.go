@@ -12,8 +12,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// Poll is how often the leader is asked whether its backup is complete.
-const Poll = 200 * time.Millisecond
+// backupPoll is how often the leader is asked whether its backup is complete.
+const backupPoll = 200 * time.Millisecond
 
 // Await makes the leader back up the current metadata into the cluster's blocks.
 func Await(ctx context.Context, c *client.Client) (protocol.Version, error) {
@@ -26,7 +26,7 @@ func Await(ctx context.Context, c *client.Client) (protocol.Version, error) {
 			return protocol.Version{}, protocol.Errorf(protocol.Unavailable,
 				"the leader could not back up the metadata: %s; run `ashlar doctor`, then `ashlar cluster backup --into-blocks`", resp.Failure)
 		}
-		if q.Asked = resp.Asked; !sleep.For(ctx, Poll) {
+		if q.Asked = resp.Asked; !sleep.For(ctx, backupPoll) {
 			return protocol.Version{}, ctx.Err()
 		}
 	}

@@ -60,8 +60,11 @@ func refuseOldLeader(ctx context.Context, c *client.Client, status *pb.ClusterSt
 	return nil
 }
 
-// recoverySlotWait bounds how long the servers may take to change to a new recovery key.
-const recoverySlotWait, recoverySlotPoll = 30 * time.Second, 200 * time.Millisecond
+const (
+	// recoverySlotWait bounds how long the servers may take to change to a new recovery key.
+	recoverySlotWait = 30 * time.Second
+	recoverySlotPoll = 200 * time.Millisecond
+)
 
 // AwaitRecoverySlots waits until the recovery key with this name opens all encrypted folders.
 func AwaitRecoverySlots(ctx context.Context, a *app.App, c *client.Client, name string) error {
