@@ -400,6 +400,7 @@ func TestRefusedChangesLoseAndCopyNothing(t *testing.T) {
 func TestReadersCannotDeleteByMark(t *testing.T) {
 	b := newMoveBed(t, func(*moveBed) {})
 	b.server = b.serve(s3.Config{Move: b.move, AllowPublic: true})
+	b.must(204, "DELETE", "/plain?policy", "") // An imported policy can only go while ACLs are ignored.
 	b.must(204, "DELETE", "/plain?publicAccessBlock", "")
 	b.must(204, "PUT", "/plain?policy", `{"Statement":[{"Effect":"Allow","Principal":"*","Action":["s3:GetObject","s3:ListBucket","s3:PutObject"],`+
 		`"Resource":["arn:aws:s3:::plain","arn:aws:s3:::plain/*"]}]}`)
@@ -440,6 +441,7 @@ func TestFormsDuringMove(t *testing.T) {
 func TestPolicyOnTagsDuringMove(t *testing.T) {
 	b := newMoveBed(t, func(b *moveBed) { b.duplicate("plain/headers", "plain/tagged") })
 	b.server = b.serve(s3.Config{Move: b.move, AllowPublic: true})
+	b.must(204, "DELETE", "/plain?policy", "") // An imported policy can only go while ACLs are ignored.
 	b.must(204, "DELETE", "/plain?publicAccessBlock", "")
 	const statement = `{"Effect":%q,"Principal":"*","Action":"s3:DeleteObject","Resource":"arn:aws:s3:::plain/%s",` +
 		`"Condition":{"StringEquals":{"s3:ExistingObjectTag/a":"1"}}}`
