@@ -199,7 +199,7 @@ func (c pageCommand) check() error {
 	}
 	cmd.InitDefaultHelpFlag()
 	flags := cmd.Flags()
-	if last := len(args) - 1; c.inSentence && last >= 0 && strings.HasPrefix(args[last], "--") {
+	if last := len(args) - 1; c.inSentence && last >= 0 && strings.HasPrefix(args[last], "--") && !strings.Contains(args[last], "=") {
 		if flags.Lookup(args[last][2:]) == nil {
 			return fmt.Errorf("unknown flag: %s", args[last])
 		}
