@@ -95,9 +95,10 @@ func (f *facts) checkCount(batch []proposal, results []*record.Result) {
 func (f *facts) findDeletion(o *pb.ObjectInfo, batch []proposal, results []*record.Result) proposal {
 	key, ended := trashKey(o.Bucket, o.Name, o.Version), f.readEnded(o)
 	for i, p := range batch {
-		// A move deletes its source after the version that it returns.
+		// A move deletes its source after the version that it returns. With suspended versioning, its delete marker also
+		// replaces an older null version of that name.
 		source := p.cmd.GetCommit().GetRemoves()
-		moves := source != nil && results[i].Kind == 0 && trashKey(source.Bucket, source.Name, source.Version) == key
+		moves := source != nil && results[i].Kind == 0 && source.Bucket == o.Bucket && source.Name == o.Name
 		if moves || !state.VersionFromPB(results[i].Version).Less(ended) {
 			return p
 		}
