@@ -108,6 +108,14 @@ func TestS3ServesWebsites(t *testing.T) {
 	if printed := operator.must("bucket", "show", siteHost); !strings.Contains(printed, "with --website-listen") {
 		t.Errorf("without a gateway: %s", printed)
 	}
+	operator.must("bucket", "create", "drafts")
+	wantPublic := func(want string) {
+		t.Helper()
+		if printed := operator.must("bucket", "show", "drafts", "-o", "json"); !strings.Contains(printed, `"public": "`+want+`"`) {
+			t.Errorf("a bucket without a policy must have the visibility %q: %s", want, printed)
+		}
+	}
+	wantPublic("no")
 	shown := operator.ca.IssueAs(trust.Client, trusttest.Request{Host: siteHost})
 	cmd := command(t, append([]string{
 		"s3", "--listen", "127.0.0.1:0", "--allow-public", "--website-listen", "127.0.0.1:0", "--website-exclude", "console.example.test",
@@ -154,6 +162,7 @@ func TestS3ServesWebsites(t *testing.T) {
 	if printed := operator.must("website", "publish", siteHost, "--live"); strings.Contains(printed, "warning") || !strings.Contains(printed, "at https://"+siteHost) {
 		t.Errorf("with a gateway: %s", printed)
 	}
+	wantPublic("maybe")
 	first := strings.Repeat("too long to be inline ", 20000)
 	upload(first)
 	wantPage(first)

@@ -51,7 +51,7 @@ type Bucket struct {
 	// HasPolicy is printed only by `ashlar bucket show`.
 	HasPolicy    bool `json:"has_policy,omitempty"`
 	HasLifecycle bool `json:"has_lifecycle,omitempty"`
-	// Public is a result of ReadPublic. Only `ashlar bucket list` and `ashlar bucket show` print it.
+	// Public is a result of PublicReader.Read. Only `ashlar bucket list` and `ashlar bucket show` print it.
 	Public string `json:"public,omitempty"`
 	// Notifications are printed only by `ashlar bucket show`.
 	Notifications []client.NotificationRule `json:"notifications,omitempty"`

@@ -44,6 +44,8 @@ func (all Gateways) find(is func(*pb.Gateway) bool) *pb.Gateway {
 	return nil
 }
 
+func (all Gateways) allowPublic() bool { return all.find((*pb.Gateway).GetAllowsPublic) != nil }
+
 // Names returns the names of the separate gateways. Only an operator learns them.
 func (all Gateways) Names() (names []string) {
 	for _, g := range all {
@@ -147,7 +149,7 @@ func WarnOfUnserved(ctx context.Context, c *client.Client, bucket string) string
 		(!byPolicy || block.GetRestrictPublicBuckets()) && (!byACL || block.GetIgnorePublicAcls()) {
 		return fmt.Sprintf("the public access block of %s overrides its public policy or ACL; `aws s3api delete-public-access-block` removes it", bucket)
 	}
-	if ListGateways(ctx, c).find((*pb.Gateway).GetAllowsPublic) == nil {
+	if !ListGateways(ctx, c).allowPublic() {
 		return fmt.Sprintf("the bucket %s is public, but no gateway is known to serve requests without a key; start `ashlar server` or `ashlar s3` with --allow-public", bucket)
 	}
 	return ""

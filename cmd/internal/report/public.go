@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/protocol"
@@ -56,17 +57,33 @@ func VisibilityOf(b client.Bucket) (v Visibility, err error) {
 	return v, nil
 }
 
-// ReadPublic returns what makes a bucket public: "policy", "acl", "policy,acl", "no" or "unknown". b need not have its
+// PublicReader finds out which buckets are public. It reads the flags of the servers at most once.
+type PublicReader struct {
+	client                    *client.Client
+	ignoresACLs, allowsPublic func() bool
+}
+
+// NewPublicReader returns a reader for one command. It is safe for concurrent use.
+func NewPublicReader(ctx context.Context, c *client.Client) *PublicReader {
+	return &PublicReader{
+		client:       c,
+		ignoresACLs:  sync.OnceValue(func() bool { return IgnoresACLs(ctx, c) }),
+		allowsPublic: sync.OnceValue(func() bool { return ListGateways(ctx, c).allowPublic() }),
+	}
+}
+
+// Read returns what makes a bucket public: "policy", "acl", "policy,acl", "no" or "unknown". It returns "maybe" if the
+// ACLs of single objects can admit anybody, because only a listing of all objects could tell. b need not have its
 // settings.
-func ReadPublic(ctx context.Context, c *client.Client, b client.Bucket) string {
+func (r *PublicReader) Read(ctx context.Context, b client.Bucket) string {
 	if b.State == client.BucketCreated {
 		var err error
-		if b, err = c.Bucket(ctx, b.Name, WithVisibility(), client.WithLevel(client.Session)); err != nil {
+		if b, err = r.client.Bucket(ctx, b.Name, WithVisibility(), client.WithLevel(client.Session)); err != nil {
 			return "unknown"
 		}
 	}
 	v, err := VisibilityOf(b)
-	switch byACL := v.ByACL && !IgnoresACLs(ctx, c); {
+	switch byACL := v.ByACL && !r.ignoresACLs(); {
 	case err != nil:
 		return "unknown"
 	case v.ByPolicy && byACL:
@@ -75,6 +92,8 @@ func ReadPublic(ctx context.Context, c *client.Client, b client.Bucket) string {
 		return "policy"
 	case byACL:
 		return "acl"
+	case !v.IgnoresACLs && r.allowsPublic() && !r.ignoresACLs():
+		return "maybe"
 	}
 	return "no"
 }
@@ -82,7 +101,8 @@ func ReadPublic(ctx context.Context, c *client.Client, b client.Bucket) string {
 // WarnOfPublic is for a command that has changed who may use a bucket. It says that the bucket is public, and why
 // visitors are not served.
 func WarnOfPublic(ctx context.Context, c *client.Client, bucket string) (warnings []string) {
-	if text := DescribePublic(ReadPublic(ctx, c, client.Bucket{Name: bucket, State: client.BucketCreated})); text != "" {
+	by := NewPublicReader(ctx, c).Read(ctx, client.Bucket{Name: bucket, State: client.BucketCreated})
+	if text := DescribePublic(by); text != "" {
 		warnings = append(warnings, "the bucket "+bucket+" is public: "+text)
 	}
 	if warning := WarnOfUnserved(ctx, c, bucket); warning != "" {
@@ -91,7 +111,7 @@ func WarnOfPublic(ctx context.Context, c *client.Client, bucket string) (warning
 	return warnings
 }
 
-// DescribePublic spells out a result of ReadPublic. It returns "" unless the bucket is known to be public.
+// DescribePublic spells out a result of PublicReader.Read. It returns "" unless the bucket is known to be public.
 func DescribePublic(by string) string {
 	return map[string]string{
 		"policy": "its policy gives access to anybody", "acl": "its ACL gives access to anybody",

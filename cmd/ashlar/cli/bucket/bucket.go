@@ -110,7 +110,8 @@ func bucketListCommand(a *app.App) *cobra.Command {
 			"  marked    the migration of an old store has not reached it yet\n" +
 			"  adopting  the migration is moving its S3 settings into the metadata\n\n" +
 			"A fork is in the state forking until it has all objects, and incomplete if its job has ended without them.\n\n" +
-			"PUBLIC says whether the bucket's policy or acl gives access to anybody. It ignores the ACLs of objects.",
+			"PUBLIC says whether the bucket's policy or acl gives access to anybody. It is maybe if only the ACLs of\n" +
+			"single objects can do that, through a gateway with --allow-public.",
 		Example: "  ashlar bucket list",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -124,12 +125,13 @@ const maxVisibilityReads = 16
 
 func listBuckets(ctx context.Context, a *app.App, c *client.Client) error {
 	rows := [][]string{{"BUCKET", "STATE", "OWNER", "CREATED", "PUBLIC"}}
+	reader := report.NewPublicReader(ctx, c)
 	var batch []client.Bucket
 	flush := func() error {
 		public := make([]string, len(batch))
 		var reads sync.WaitGroup
 		for i, b := range batch {
-			reads.Go(func() { public[i] = report.ReadPublic(ctx, c, b) })
+			reads.Go(func() { public[i] = reader.Read(ctx, b) })
 		}
 		reads.Wait()
 		for i, b := range batch {
@@ -243,7 +245,7 @@ func printBucket(ctx context.Context, a *app.App, c *client.Client, b client.Buc
 	}
 	var public string
 	if used != nil { // A key that has changed a setting may not be allowed to read the others.
-		public = report.ReadPublic(ctx, c, b)
+		public = report.NewPublicReader(ctx, c).Read(ctx, b)
 	}
 	if a.Screen.JSON {
 		out := report.BucketOf(b)
