@@ -67,6 +67,34 @@ func TestRestoreThatCannotFitIsRefused(t *testing.T) {
 	s.expect("a", "then", "b", "then")
 }
 
+func TestRestoreKeepsItsMomentInASnapshot(t *testing.T) {
+	t.Parallel()
+	s := openSite(t, "docs", withHistory)
+	at := s.put("a", "then").Version
+	s.put("a", "now")
+	address, kept := s.url("/restore", "at", at.String()), "at-"+at.String()
+	s.setQuota(7)
+	s.Post(address, "confirm", "docs").Expect(403, "nothing was changed")
+	s.Get(s.url("/snapshots")).ExpectNo(kept)
+	wasTaken := false
+	for row, err := range s.Client.Audit(t.Context(), client.AuditFilter{Bucket: "docs"}) {
+		must(t, err)
+		wasTaken = wasTaken || strings.Contains(row.String(), kept)
+	}
+	if !wasTaken {
+		t.Errorf("the audit log has no row of the snapshot %s", kept)
+	}
+
+	// This one is of an earlier restore, whose job may still need it.
+	s.setQuota(100)
+	_, err := s.Client.CreateSnapshot(t.Context(), "docs", kept, client.At(at))
+	must(t, err)
+	s.Post(address, "confirm", "docs").Expect(200)
+	s.awaitJobs()
+	s.expect("a", "then")
+	s.Get(s.url("/snapshots")).Expect(200, kept)
+}
+
 func TestRenameIsWholeOrRefused(t *testing.T) {
 	t.Parallel()
 	s := openSite(t, "docs", withHistory)
