@@ -74,7 +74,8 @@ func (e *Encoder) Encode(dst, plain []byte, level Level) []byte {
 	return out
 }
 
-// Encodings yields the frames that the SDK may have made of plain, at any level and in any release.
+// Encodings yields the frames that the SDK may have made of plain, at any level. It can miss those of releases up to 0.7,
+// whose version of the library compresses some blocks differently.
 func (e *Encoder) Encodings(plain []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for _, level := range []Level{Fast, Off, Better} {
