@@ -85,7 +85,7 @@ func CompileReleased(ctx context.Context, released, dir string) (string, error) 
 source=$(mktemp -d "$1/source.XXXXXX")
 trap 'rm -rf "$source"' EXIT
 git -C "$(git rev-parse --show-toplevel)" archive "$0" | tar -x -C "$source"
-go -C "$source" build -buildvcs=false -gcflags=./...=-dwarf=false -ldflags=-w -o released ./cmd/ashlar
+CGO_ENABLED=0 go -C "$source" build -buildvcs=false -gcflags=./...=-dwarf=false -ldflags=-w -o released ./cmd/ashlar
 mv "$source/released" "$1/$0"`
 	if out, err := exec.CommandContext(ctx, "bash", "-o", "pipefail", "-ec", script, released, dir).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("cannot build the release %s from the git history: %w: %s", released, err, out)

@@ -13,6 +13,9 @@ import (
 	"github.com/ashlar/ashlar/integration/tier"
 )
 
+// inContainer begins a command of Ashlar in the container of a machine.
+const inContainer = "podman exec ashlar ashlar "
+
 // container is what a compose file asks of a runtime.
 type container struct {
 	hostname string

@@ -5,6 +5,7 @@ package dist_test
 import (
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"fmt"
 	"io/fs"
 	"os"
@@ -30,6 +31,8 @@ type machine struct {
 	systemd string
 	// home is the folder in which root's commands keep their files.
 	home string
+	// env has more variables for those commands.
+	env []string
 }
 
 // boot starts machines on one network. They end with the test.
@@ -122,6 +125,12 @@ func removeCgroup(group string) bool {
 	return true
 }
 
+// useHomeOfRoot lets root's commands find the services, which they do only with root's usual home folder.
+func (m *machine) useHomeOfRoot() {
+	m.t.Helper()
+	m.home = m.must("mount -t tmpfs -o mode=700 none ~root; echo ~root")
+}
+
 // onlyThrowaway ends a script that is on another machine by mistake.
 const onlyThrowaway = "test -e /run/throwaway; "
 
@@ -129,7 +138,7 @@ const onlyThrowaway = "test -e /run/throwaway; "
 func (m *machine) try(script string, args ...string) (string, error) {
 	line := []string{"--target", m.systemd, "--mount", "--pid", "--net", "--uts", "--ipc", "--cgroup", "bash", "-o", "pipefail", "-ec", onlyThrowaway + script, "bash"}
 	cmd := exec.CommandContext(limitStep(m.ctx, m.t), "nsenter", append(line, args...)...)
-	cmd.Env = []string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=" + m.home, "LC_ALL=C"}
+	cmd.Env = append([]string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=" + m.home, "LC_ALL=C"}, m.env...)
 	return output(cmd)
 }
 
@@ -175,13 +184,21 @@ type s3Key struct{ id, secret string }
 
 func newKey() s3Key { return s3Key{rand.Text(), rand.Text()} }
 
+// createKey makes a key for all buckets. ashlar is how a command of Ashlar begins on this machine.
+func (m *machine) createKey(ashlar string) s3Key {
+	m.t.Helper()
+	var created struct{ ID, Secret string }
+	check(m.t, json.Unmarshal([]byte(m.must(ashlar+"key create --name first --allow 'all:*' --output json")), &created))
+	return s3Key{created.ID, created.Secret}
+}
+
 // object is an object of 3 MB in the bucket docs.
 type object struct {
 	key          s3Key
 	name, digest string
 }
 
-const curl = `curl --silent --show-error --fail-with-body --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user "$1" -H x-amz-content-sha256:UNSIGNED-PAYLOAD http://127.0.0.1:7480/docs/$2`
+const curl = `curl --silent --show-error --fail-with-body --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user "$1" -H x-amz-content-sha256:UNSIGNED-PAYLOAD ${GATEWAY:-http://127.0.0.1:7480}/docs/$2`
 
 func (m *machine) createBucket(key s3Key) {
 	m.t.Helper()

@@ -71,8 +71,7 @@ func (s *site) bootHost(name, address string) *host {
 	h.must(`hostname $1; { echo 127.0.0.1 localhost; for n in {1..9}; do echo 10.0.0.$n host$n; done; } >/etc/hosts`, name)
 	// A new machine at a former address is reached at once, because the others' ARP caches stay right.
 	h.must(`ip link set eth0 address $(printf 02:00:00:00:01:%02x ${1##*.})`, address)
-	// Root finds the services only with its usual home folder.
-	h.home = h.must("mount -t tmpfs -o mode=700 none ~root; echo ~root")
+	h.useHomeOfRoot()
 	h.moveTo(address)
 	return h
 }
