@@ -15,7 +15,8 @@ import (
 
 // The login is the machine's client certificate, with its key, the CA and the addresses of the metaservers. Each disk
 // has a copy, so that the machine can reach its cluster with any one of them. A disk that leaves takes its copy along, so
-// the machine then gets a login with a new key, and revokes the former ones.
+// the machine then gets a login with a new key, and revokes the former ones. These include the logins that every disk has
+// replaced, because their keys stay in its free space.
 
 // maxFormerLogins is how many former logins the record lists before they are revoked, although no disk has left.
 const maxFormerLogins = 64
@@ -43,12 +44,7 @@ func (s *Set) ReplaceLogin(d *Disk, save func() error) error {
 	if err != nil {
 		return err
 	}
-	holders, current := s.findLoginDisks()
-	isOverwritten := current.ID != former.ID && len(holders) == len(before.Disks)
 	return s.Update(func(r *Record) {
-		if isAdded && isOverwritten && !r.OwesRevocation {
-			r.FormerLogins = slices.DeleteFunc(r.FormerLogins, func(id protocol.ID) bool { return id == former.ID })
-		}
 		hasLostDisk := len(r.Disks) < len(before.Disks) // it may have the new login
 		if d != nil && !hasLostDisk {
 			r.LoginDisk = d.ID
