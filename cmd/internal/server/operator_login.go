@@ -5,12 +5,15 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/internal/app/spill"
 	"github.com/ashlar/ashlar/cmd/internal/server/peers"
 	"github.com/ashlar/ashlar/cmd/internal/server/ports"
+	"github.com/ashlar/ashlar/internal/network/resolve"
+	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/internal/text/textfile"
 	"github.com/ashlar/ashlar/metaserver"
@@ -18,6 +21,12 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/join"
+)
+
+const (
+	// maxElectionWait bounds how long a login waits for a leader, and electionPoll is the pause between its attempts.
+	maxElectionWait = 10 * time.Second
+	electionPoll    = 250 * time.Millisecond
 )
 
 // LoginWithToken exchanges a join token for the certificate of a person or program.
@@ -30,7 +39,32 @@ func LoginWithToken(ctx context.Context, addresses []string, token, role string)
 	if err != nil {
 		return nil, err
 	}
-	return join.Enroll(ctx, addresses, t, key, join.Request{Role: role})
+	// With the same key, another attempt does not use the token up again.
+	return outlastElection(ctx, addresses, func() (*join.File, error) {
+		return join.Enroll(ctx, addresses, t, key, join.Request{Role: role})
+	})
+}
+
+// outlastElection repeats a request to these addresses while the metaservers have no leader, or name one that has failed.
+// If nothing listens at any of them, it fails at once, because they are usually mistyped.
+func outlastElection[T any](ctx context.Context, addresses []string, request func() (T, error)) (T, error) {
+	waiting, cancel := context.WithTimeout(ctx, maxElectionWait)
+	defer cancel()
+	listens := func(address string) bool {
+		conn, err := resolve.Dial(waiting, address)
+		if err == nil {
+			_ = conn.Close()
+		}
+		return err == nil
+	}
+	for {
+		result, err := request()
+		kind := protocol.KindOf(err)
+		mayLackLeader := kind == protocol.Unavailable || kind == protocol.NotLeader || kind == protocol.UnknownOutcome
+		if !mayLackLeader || !slices.ContainsFunc(addresses, listens) || !sleep.For(waiting, electionPoll) {
+			return result, err
+		}
+	}
 }
 
 // LoginWithSecret gets its join token as a new machine does.
@@ -51,7 +85,7 @@ func LoginWithSecret(ctx context.Context, hosts, role, secretFile string) (*join
 		}
 		cfg.Peers = append(cfg.Peers, address)
 	}
-	invitation, err := peers.RequestInvitation(ctx, cfg)
+	invitation, err := outlastElection(ctx, cfg.Peers, func() (peers.Invitation, error) { return peers.RequestInvitation(ctx, cfg) })
 	if err != nil {
 		return nil, err
 	}
@@ -80,13 +114,16 @@ func LoginWithFolder(ctx context.Context, addr, role string, folder metaserver.F
 	}
 	c := admin.NewTLSClient(protocol.ID{}, source)
 	defer c.Close()
-	h, err := c.Hello(ctx, addr)
+	token, err := outlastElection(ctx, []string{addr}, func() (string, error) {
+		h, err := c.Hello(ctx, addr)
+		if err != nil {
+			return "", err
+		}
+		created, err := c.CreateToken(ctx, cmp.Or(h.LeaderAdmin, addr), admin.NewToken{Role: role, KeepMs: uint64(time.Minute.Milliseconds()), Uses: 1})
+		return created.Token, err
+	})
 	if err != nil {
 		return nil, err
 	}
-	created, err := c.CreateToken(ctx, cmp.Or(h.LeaderAdmin, addr), admin.NewToken{Role: role, KeepMs: uint64(time.Minute.Milliseconds()), Uses: 1})
-	if err != nil {
-		return nil, err
-	}
-	return LoginWithToken(ctx, []string{addr}, created.Token, role)
+	return LoginWithToken(ctx, []string{addr}, token, role)
 }
