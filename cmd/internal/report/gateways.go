@@ -28,13 +28,18 @@ type Gateways []*pb.Gateway
 
 // ListGateways returns the running gateways, or none if the request fails.
 func ListGateways(ctx context.Context, c *client.Client) Gateways {
+	all, _ := readGateways(ctx, c)
+	return all
+}
+
+func readGateways(ctx context.Context, c *client.Client) (Gateways, error) {
 	ctx, cancel := context.WithTimeout(ctx, GatewaysTimeout)
 	defer cancel()
 	var resp pb.GatewaysAnswer
-	if c.Ask(ctx, protocol.PathGateways, &pb.GatewaysRequest{}, &resp) != nil {
-		return nil
+	if err := c.Ask(ctx, protocol.PathGateways, &pb.GatewaysRequest{}, &resp); err != nil {
+		return nil, err
 	}
-	return resp.GetGateways()
+	return resp.GetGateways(), nil
 }
 
 func (all Gateways) find(is func(*pb.Gateway) bool) *pb.Gateway {

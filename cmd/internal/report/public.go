@@ -59,16 +59,19 @@ func VisibilityOf(b client.Bucket) (v Visibility, err error) {
 
 // PublicReader finds out which buckets are public. It reads the flags of the servers at most once.
 type PublicReader struct {
-	client                    *client.Client
-	ignoresACLs, allowsPublic func() bool
+	client                      *client.Client
+	ignoresACLs, mayAllowPublic func() bool
 }
 
 // NewPublicReader returns a reader for one command. It is safe for concurrent use.
 func NewPublicReader(ctx context.Context, c *client.Client) *PublicReader {
 	return &PublicReader{
-		client:       c,
-		ignoresACLs:  sync.OnceValue(func() bool { return IgnoresACLs(ctx, c) }),
-		allowsPublic: sync.OnceValue(func() bool { return ListGateways(ctx, c).allowPublic() }),
+		client:      c,
+		ignoresACLs: sync.OnceValue(func() bool { return IgnoresACLs(ctx, c) }),
+		mayAllowPublic: sync.OnceValue(func() bool {
+			gateways, err := readGateways(ctx, c)
+			return err != nil || gateways.allowPublic()
+		}),
 	}
 }
 
@@ -92,7 +95,7 @@ func (r *PublicReader) Read(ctx context.Context, b client.Bucket) string {
 		return "policy"
 	case byACL:
 		return "acl"
-	case !v.IgnoresACLs && r.allowsPublic() && !r.ignoresACLs():
+	case !v.IgnoresACLs && r.mayAllowPublic() && !r.ignoresACLs():
 		return "maybe"
 	}
 	return "no"
