@@ -200,10 +200,21 @@ func (w *world) runJob() any {
 		return &record.DeletePrefixStep{Job: job.Upto, Cursor: job.Cursor, Count: 100}
 	case w.chance(0.1):
 		return &pb.BucketForkRequest{Bucket: bucket, ToBucket: "fork"}
+	case w.chance(0.25):
+		return w.undo(bucket)
 	case w.chance(0.4):
 		return &pb.DeletePrefixRequest{Bucket: bucket, Prefix: seeded.Pick(w.rng, "", "a/")}
 	}
 	return &pb.CopyPrefixRequest{Bucket: bucket, Prefix: "a/", ToBucket: seeded.Pick(w.rng, buckets...), ToPrefix: "b/", Moves: w.chance(0.5)}
+}
+
+// undo takes back up to a day of changes. No command of this world has a key, so one sender has made them all.
+func (w *world) undo(bucket string) *record.Command {
+	since := &pb.PastVersionRequest{Bucket: bucket, UnixMs: w.leaderClock() - w.rng.Int64N(day), AcceptsIncomplete: true}
+	past, _ := state.PastVersion(w.table, since) // Without a restore point, the command is refused.
+	return &record.Command{Body: &record.Command_Undo{Undo: &pb.CopyPastRequest{
+		Bucket: bucket, At: past.GetAt(), ToBucket: bucket, Restore: &pb.Restore{Who: []string{"anonymous"}},
+	}}}
 }
 
 // operate returns what an operator or the leader does about nodes and settings.
