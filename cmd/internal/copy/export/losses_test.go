@@ -25,13 +25,14 @@ func (w *world) loseFile(object string) (putBack func()) {
 	file := w.path(w.latestEntry("plain", strings.TrimPrefix(object, "plain/")).File)
 	w.delete(object)
 	must(w.call(Write, &faulty{}))
+	stored := must(os.ReadFile(file))
 	check(os.Remove(file))
 	percent := w.cfg.VerifyPercent
 	w.cfg.VerifyPercent = new(100.0)
 	w.expectProblems(&faulty{}, 1)
 	w.expectNotice("--warnings")
 	w.cfg.VerifyPercent = percent
-	return func() { check(os.WriteFile(file, []byte(object), 0o600)) }
+	return func() { check(os.WriteFile(file, stored, 0o600)) }
 }
 
 func (w *world) countRecordedDamage() (files uint64) {
