@@ -32,7 +32,7 @@ type Options struct{ BlockSize, MostListed int }
 
 // Make makes a backup in a slot, and returns its manifest.
 func Make(ctx context.Context, s *metaserver.Server, slot int, o Options) (protocol.Manifest, error) {
-	k := newKeeper(s, nil)
+	k := newKeeper(s, slog.New(slog.DiscardHandler))
 	k.blockSize, k.mostListed = cmp.Or(o.BlockSize, k.blockSize), cmp.Or(o.MostListed, k.mostListed)
 	err := k.attempt(ctx, slot)
 	return k.made, err

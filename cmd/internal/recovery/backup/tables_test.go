@@ -211,7 +211,10 @@ func TestBackupThatDoesNotFitLeaves(t *testing.T) {
 	defer s.stop()
 	s.backUp()
 	s.capacity = 8 << 20
-	s.restart(0)
+	s.stop()
+	// A leader that makes no backups would release the pin of the attempt.
+	s.start(metaserver.Config{Dir: filepath.Join(s.dir, "meta"), BackupEvery: 1000 * time.Hour, Beside: leaveBackupsToTheTest})
+	waitForNode(t, s.meta)
 	s.putSmall("a", 5*flushedObjects)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
