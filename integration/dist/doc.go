@@ -1,7 +1,8 @@
 // Package dist tests what `make dist` writes, as its users would: it installs the deb and
 // the rpm, follows the pages about separate roles and blocks, and runs the image
 // alone and as the compose files say.
-// It also runs the image ashlar-minio in setups that were written for MinIO.
+// It also runs the image ashlar-minio in setups that were written for MinIO, and upgrades each kind of setup from the
+// last release.
 // The tests of slips type the pages about deployment and recovery, and get each line wrong first.
 //
 // All of this happens on throwaway machines. Each is a set of Linux namespaces with a real

@@ -16,7 +16,7 @@ import (
 )
 
 // These tests set up a cluster with the command of the last release, in today's packages and images. Then they take the
-// steps of docs/operate/upgrade.md, while a program goes on with its key.
+// steps of docs/operate/upgrade.md, between which a program uses its key.
 
 // copyLastRelease puts the command of the last release at /tmp/last/ashlar on each machine.
 func copyLastRelease(all ...*machine) {
