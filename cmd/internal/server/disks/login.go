@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/ecdsa"
 	"crypto/x509"
+	"errors"
 	"os"
 	"slices"
 
@@ -18,7 +19,7 @@ import (
 // the machine then gets a login with a new key, and revokes the former ones. These include the logins that every disk has
 // replaced, because their keys stay in its free space.
 
-// maxFormerLogins is how many former logins the record lists before they are revoked, although no disk has left.
+// maxFormerLogins is how many former logins the record lists. Older ones are revoked, although no disk has left.
 const maxFormerLogins = 64
 
 // abandonLogin makes the machine replace its login, and then revoke it.
@@ -36,7 +37,6 @@ func (s *Set) ReplaceLogin(d *Disk, save func() error) error {
 		if isAdded {
 			r.FormerLogins = append(r.FormerLogins, former.ID)
 		}
-		r.OwesRevocation = r.OwesRevocation || len(r.FormerLogins) > maxFormerLogins
 	})
 	if err == nil {
 		err = save()
@@ -52,26 +52,37 @@ func (s *Set) ReplaceLogin(d *Disk, save func() error) error {
 	})
 }
 
-// RevokeFormerLogins calls revoke for each former login, if a disk has left and the login was replaced since.
-func (s *Set) RevokeFormerLogins(revoke func(protocol.ID) error) error {
-	due := s.Record()
-	if !due.OwesRevocation || due.LoginDisk == "" {
+// RevokeFormerLogins calls revoke for each former login, if a disk has left and the login was replaced since. Otherwise
+// it does so only for those beyond maxFormerLogins.
+func (s *Set) RevokeFormerLogins(revoke func(protocol.ID) error) (err error) {
+	before := s.Record()
+	due := before.FormerLogins
+	if !before.OwesRevocation {
+		due = due[:max(len(due)-maxFormerLogins, 0)]
+	}
+	hasNothingDue := len(due) == 0 && !before.OwesRevocation
+	if hasNothingDue || before.LoginDisk == "" {
 		return nil
 	}
 	_, current := s.FindLogin()
-	if slices.Contains(due.FormerLogins, current.ID) {
+	if slices.Contains(due, current.ID) {
 		// A former login can look newer than its successor, if the leader's clock was set back.
 		return s.Update((*Record).abandonLogin)
 	}
-	for _, id := range due.FormerLogins {
-		if err := revoke(id); err != nil {
-			return err
+	var revoked []protocol.ID
+	// A disk that has left most likely holds the newest one.
+	for _, id := range slices.Backward(due) {
+		if err = revoke(id); err != nil {
+			break
 		}
+		revoked = append(revoked, id)
 	}
-	return s.Update(func(r *Record) {
-		r.FormerLogins = slices.DeleteFunc(r.FormerLogins, func(id protocol.ID) bool { return slices.Contains(due.FormerLogins, id) })
-		r.OwesRevocation = r.LoginDisk == ""
-	})
+	return errors.Join(err, s.Update(func(r *Record) {
+		r.FormerLogins = slices.DeleteFunc(r.FormerLogins, func(id protocol.ID) bool { return slices.Contains(revoked, id) })
+		if before.OwesRevocation && err == nil {
+			r.OwesRevocation = r.LoginDisk == ""
+		}
+	}))
 }
 
 // FindLogin returns the path and content of the newest copy of the machine's client certificate file. The path is "" if

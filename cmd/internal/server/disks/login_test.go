@@ -1,6 +1,8 @@
 package disks
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"testing"
 
@@ -31,21 +33,34 @@ func TestEachFormerLoginIsRevokedWhenADiskLeaves(t *testing.T) {
 		return saved.ID
 	}
 	var revoked []protocol.ID
+	calls := 0
 	revoke := func(id protocol.ID) error {
+		calls++
+		if calls == 3 {
+			return context.DeadlineExceeded
+		}
 		revoked = append(revoked, id)
 		return nil
 	}
 
 	leaves, stays := s.All()[0], s.All()[1]
-	former := []protocol.ID{logIn(leaves), logIn(stays)}
+	held := []protocol.ID{logIn(leaves)}
+	for range maxFormerLogins + 1 {
+		held = append(held, logIn(stays))
+	}
 	check(s.RevokeFormerLogins(revoke))
-	if len(revoked) > 0 {
+	if !slices.Equal(revoked, held[:1]) {
 		t.Fatalf("no disk has left, but %v are revoked", revoked)
 	}
+
 	check(s.Update((*Record).abandonLogin))
 	logIn(stays)
+	if err := s.RevokeFormerLogins(revoke); !errors.Is(err, context.DeadlineExceeded) {
+		t.Fatal("a failed revocation gives ", err)
+	}
 	check(s.RevokeFormerLogins(revoke))
-	if !slices.Equal(revoked, former) {
-		t.Errorf("revoked are %v, and the disk has held %v", revoked, former)
+	slices.Reverse(held[1:])
+	if !slices.Equal(revoked, held) || s.Record().OwesRevocation {
+		t.Errorf("revoked are %v, and the disk has held %v", revoked, held)
 	}
 }

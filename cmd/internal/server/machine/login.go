@@ -210,7 +210,7 @@ func (m *Machine) revokeFormerLogins(ctx context.Context) error {
 	return m.disks.RevokeFormerLogins(func(id protocol.ID) error {
 		err := operator.New(m.client).RevokeCertificate(ctx, id)
 		if err == nil {
-			m.log.Info("a former login of this machine is revoked, because a disk that has left may hold it", "certificate", id)
+			m.log.Info("a former login of this machine is revoked, because a disk may still hold it", "certificate", id)
 		}
 		return err
 	})
