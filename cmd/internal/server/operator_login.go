@@ -27,6 +27,8 @@ const (
 	// maxElectionWait bounds how long a login waits for a leader, and electionPoll is the pause between its attempts.
 	maxElectionWait = 10 * time.Second
 	electionPoll    = 250 * time.Millisecond
+	// listenerTimeout bounds the check whether anything listens at an address.
+	listenerTimeout = 2 * time.Second
 )
 
 // LoginWithToken exchanges a join token for the certificate of a person or program.
@@ -48,23 +50,28 @@ func LoginWithToken(ctx context.Context, addresses []string, token, role string)
 // outlastElection repeats a request to these addresses while the metaservers have no leader, or name one that has failed.
 // If nothing listens at any of them, it fails at once, because they are usually mistyped.
 func outlastElection[T any](ctx context.Context, addresses []string, request func() (T, error)) (T, error) {
-	waiting, cancel := context.WithTimeout(ctx, maxElectionWait)
-	defer cancel()
 	listens := func(address string) bool {
-		conn, err := resolve.Dial(waiting, address)
+		dialing, cancel := context.WithTimeout(ctx, listenerTimeout)
+		defer cancel()
+		conn, err := resolve.Dial(dialing, address)
 		if err == nil {
 			_ = conn.Close()
 		}
 		return err == nil
 	}
-	for {
-		result, err := request()
-		kind := protocol.KindOf(err)
-		mayLackLeader := kind == protocol.Unavailable || kind == protocol.NotLeader || kind == protocol.UnknownOutcome
-		if !mayLackLeader || !slices.ContainsFunc(addresses, listens) || !sleep.For(waiting, electionPoll) {
-			return result, err
-		}
+	result, err := request()
+	// The wait begins only now, because a request to a leader that has lost its power lasts until its timeout.
+	waiting, cancel := context.WithTimeout(ctx, maxElectionWait)
+	defer cancel()
+	for mayLackLeader(err) && slices.ContainsFunc(addresses, listens) && sleep.For(waiting, electionPoll) {
+		result, err = request()
 	}
+	return result, err
+}
+
+func mayLackLeader(err error) bool {
+	kind := protocol.KindOf(err)
+	return kind == protocol.Unavailable || kind == protocol.NotLeader || kind == protocol.UnknownOutcome
 }
 
 // LoginWithSecret gets its join token as a new machine does.
