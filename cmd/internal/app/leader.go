@@ -19,9 +19,8 @@ func (a *App) WithLeader(ctx context.Context, fn func(ctx context.Context, c *ad
 }
 
 // WithLeaderOf is WithLeader. It finds the leader through the admin address in named, or else through the cluster's status.
+// It waits for an election, but runs fn only once, because fn may have written a part of its output when it fails.
 func (a *App) WithLeaderOf(ctx context.Context, named string, fn func(ctx context.Context, c *admin.Client, addr string) error) error {
-	finding, cancel := context.WithTimeout(ctx, findLeaderTimeout)
-	defer cancel()
 	source, err := a.Trust()
 	if err != nil {
 		return err
@@ -33,14 +32,48 @@ func (a *App) WithLeaderOf(ctx context.Context, named string, fn func(ctx contex
 	c := admin.NewTLSClient(protocol.ID{}, source)
 	defer c.Close()
 	c.UseKey(key)
-	addr, err := a.findLeaderAdmin(finding, c, named)
-	if err != nil && finding.Err() != nil && ctx.Err() == nil {
-		err = NoLeaderWithin(findLeaderTimeout)
-	}
+	addr, err := a.awaitLeaderAdmin(ctx, c, named)
 	if err != nil {
 		return err
 	}
 	return fn(ctx, c, addr)
+}
+
+func (a *App) awaitLeaderAdmin(ctx context.Context, c *admin.Client, named string) (string, error) {
+	asked := a.Endpoints
+	if named != "" {
+		asked = []string{named}
+	}
+	finding, cancel := context.WithTimeout(ctx, findLeaderTimeout)
+	defer cancel()
+	// The last attempt that the timeout has not cut short names the cause, such as a closed port.
+	cause := NoLeaderWithin(findLeaderTimeout)
+	addr, err := OutlastElection(finding, asked, func() (string, error) {
+		addr, err := a.findLeaderAdmin(finding, c, named)
+		if err == nil {
+			err = confirmLeader(finding, c, addr)
+		}
+		if finding.Err() == nil {
+			cause = err
+		}
+		return addr, err
+	})
+	if err != nil && finding.Err() != nil && ctx.Err() == nil {
+		err = cause
+	}
+	return addr, err
+}
+
+// confirmLeader asks the metaserver itself, because the others name a failed leader until their election timeout.
+func confirmLeader(ctx context.Context, c *admin.Client, addr string) error {
+	h, err := c.Hello(ctx, addr)
+	switch {
+	case mayLackLeader(err):
+		return err
+	case err == nil && h.Leader != h.Server:
+		return protocol.Errorf(protocol.NotLeader, "metaserver %s no longer leads", h.Server)
+	}
+	return nil // The command's own request explains a refusal better.
 }
 
 func (a *App) findLeaderAdmin(ctx context.Context, c *admin.Client, named string) (string, error) {

@@ -5,15 +5,13 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/spill"
 	"github.com/ashlar/ashlar/cmd/internal/server/peers"
 	"github.com/ashlar/ashlar/cmd/internal/server/ports"
-	"github.com/ashlar/ashlar/internal/network/resolve"
-	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/internal/text/textfile"
 	"github.com/ashlar/ashlar/metaserver"
@@ -21,14 +19,6 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/join"
-)
-
-const (
-	// maxElectionWait bounds how long a login waits for a leader, and electionPoll is the pause between its attempts.
-	maxElectionWait = 10 * time.Second
-	electionPoll    = 250 * time.Millisecond
-	// listenerTimeout bounds the check whether anything listens at an address.
-	listenerTimeout = 2 * time.Second
 )
 
 // LoginWithToken exchanges a join token for the certificate of a person or program.
@@ -42,36 +32,9 @@ func LoginWithToken(ctx context.Context, addresses []string, token, role string)
 		return nil, err
 	}
 	// With the same key, another attempt does not use the token up again.
-	return outlastElection(ctx, addresses, func() (*join.File, error) {
+	return app.OutlastElection(ctx, addresses, func() (*join.File, error) {
 		return join.Enroll(ctx, addresses, t, key, join.Request{Role: role})
 	})
-}
-
-// outlastElection repeats a request to these addresses while the metaservers have no leader, or name one that has failed.
-// If nothing listens at any of them, it fails at once, because they are usually mistyped.
-func outlastElection[T any](ctx context.Context, addresses []string, request func() (T, error)) (T, error) {
-	listens := func(address string) bool {
-		dialing, cancel := context.WithTimeout(ctx, listenerTimeout)
-		defer cancel()
-		conn, err := resolve.Dial(dialing, address)
-		if err == nil {
-			_ = conn.Close()
-		}
-		return err == nil
-	}
-	result, err := request()
-	// The wait begins only now, because a request to a leader that has lost its power lasts until its timeout.
-	waiting, cancel := context.WithTimeout(ctx, maxElectionWait)
-	defer cancel()
-	for mayLackLeader(err) && slices.ContainsFunc(addresses, listens) && sleep.For(waiting, electionPoll) {
-		result, err = request()
-	}
-	return result, err
-}
-
-func mayLackLeader(err error) bool {
-	kind := protocol.KindOf(err)
-	return kind == protocol.Unavailable || kind == protocol.NotLeader || kind == protocol.UnknownOutcome
 }
 
 // LoginWithSecret gets its join token as a new machine does.
@@ -92,7 +55,7 @@ func LoginWithSecret(ctx context.Context, hosts, role, secretFile string) (*join
 		}
 		cfg.Peers = append(cfg.Peers, address)
 	}
-	invitation, err := outlastElection(ctx, cfg.Peers, func() (peers.Invitation, error) { return peers.RequestInvitation(ctx, cfg) })
+	invitation, err := app.OutlastElection(ctx, cfg.Peers, func() (peers.Invitation, error) { return peers.RequestInvitation(ctx, cfg) })
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +84,7 @@ func LoginWithFolder(ctx context.Context, addr, role string, folder metaserver.F
 	}
 	c := admin.NewTLSClient(protocol.ID{}, source)
 	defer c.Close()
-	token, err := outlastElection(ctx, []string{addr}, func() (string, error) {
+	token, err := app.OutlastElection(ctx, []string{addr}, func() (string, error) {
 		h, err := c.Hello(ctx, addr)
 		if err != nil {
 			return "", err
