@@ -2,12 +2,14 @@ package app
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/ashlar/ashlar/internal/network/resolve"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/trust"
 )
 
 const (
@@ -37,10 +39,13 @@ func OutlastElection[T any](ctx context.Context, addresses []string, request fun
 	for mayLackLeader(err) && slices.ContainsFunc(addresses, listens) && sleep.For(waiting, electionPoll) {
 		result, err = request()
 	}
+	if err != nil && errors.Is(ctx.Err(), context.Canceled) {
+		err = ctx.Err()
+	}
 	return result, err
 }
 
 func mayLackLeader(err error) bool {
 	kind := protocol.KindOf(err)
-	return kind == protocol.Unavailable || kind == protocol.NotLeader || kind == protocol.UnknownOutcome
+	return (kind == protocol.Unavailable || kind == protocol.NotLeader || kind == protocol.UnknownOutcome) && trust.WhyRefused(err) == ""
 }

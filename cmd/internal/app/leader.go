@@ -4,14 +4,19 @@ import (
 	"context"
 	"time"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// findLeaderTimeout bounds the search for the leader.
-const findLeaderTimeout = 10 * time.Second
+const (
+	// findLeaderTimeout bounds the search for the leader.
+	findLeaderTimeout = 10 * time.Second
+	// confirmTimeout leaves time to find the successor of a leader that hangs.
+	confirmTimeout = findLeaderTimeout / 2
+)
 
 // WithLeader runs fn with a client of the admin ports and the leader's address.
 func (a *App) WithLeader(ctx context.Context, fn func(ctx context.Context, c *admin.Client, addr string) error) error {
@@ -40,16 +45,21 @@ func (a *App) WithLeaderOf(ctx context.Context, named string, fn func(ctx contex
 }
 
 func (a *App) awaitLeaderAdmin(ctx context.Context, c *admin.Client, named string) (string, error) {
-	asked := a.Endpoints
-	if named != "" {
-		asked = []string{named}
+	asked, find := []string{named}, func(ctx context.Context) (string, error) { return askForLeader(ctx, c, named) }
+	if named == "" {
+		sdk, err := a.OpenClient(ctx)
+		if err != nil {
+			return "", err
+		}
+		defer sdk.Close()
+		asked, find = a.Endpoints, func(ctx context.Context) (string, error) { return findLeaderInStatus(ctx, sdk) }
 	}
 	finding, cancel := context.WithTimeout(ctx, findLeaderTimeout)
 	defer cancel()
 	// The last attempt that the timeout has not cut short names the cause, such as a closed port.
 	cause := NoLeaderWithin(findLeaderTimeout)
 	addr, err := OutlastElection(finding, asked, func() (string, error) {
-		addr, err := a.findLeaderAdmin(finding, c, named)
+		addr, err := find(finding)
 		if err == nil {
 			err = confirmLeader(finding, c, addr)
 		}
@@ -66,6 +76,8 @@ func (a *App) awaitLeaderAdmin(ctx context.Context, c *admin.Client, named strin
 
 // confirmLeader asks the metaserver itself, because the others name a failed leader until their election timeout.
 func confirmLeader(ctx context.Context, c *admin.Client, addr string) error {
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
 	h, err := c.Hello(ctx, addr)
 	switch {
 	case mayLackLeader(err):
@@ -76,24 +88,20 @@ func confirmLeader(ctx context.Context, c *admin.Client, addr string) error {
 	return nil // The command's own request explains a refusal better.
 }
 
-func (a *App) findLeaderAdmin(ctx context.Context, c *admin.Client, named string) (string, error) {
-	if named != "" {
-		h, err := c.Hello(ctx, named)
-		switch protocol.KindOf(err) {
-		case protocol.NotFound, protocol.MethodNotAllowed:
-			return "", protocol.Errorf(protocol.InvalidArgument, "--admin: %s is not the admin address of a metaserver; `ashlar status` lists them", named)
-		}
-		if err == nil && h.LeaderAdmin == "" {
-			err = protocol.Errorf(protocol.Unavailable,
-				"metaserver %s knows no leader, so a quorum may be missing; start the metaservers that are down, then try again", h.Server)
-		}
-		return h.LeaderAdmin, err
+func askForLeader(ctx context.Context, c *admin.Client, named string) (string, error) {
+	h, err := c.Hello(ctx, named)
+	switch protocol.KindOf(err) {
+	case protocol.NotFound, protocol.MethodNotAllowed:
+		return "", protocol.Errorf(protocol.InvalidArgument, "--admin: %s is not the admin address of a metaserver; `ashlar status` lists them", named)
 	}
-	sdk, err := a.OpenClient(ctx)
-	if err != nil {
-		return "", err
+	if err == nil && h.LeaderAdmin == "" {
+		err = protocol.Errorf(protocol.Unavailable,
+			"metaserver %s knows no leader, so a quorum may be missing; start the metaservers that are down, then try again", h.Server)
 	}
-	defer sdk.Close()
+	return h.LeaderAdmin, err
+}
+
+func findLeaderInStatus(ctx context.Context, sdk *client.Client) (string, error) {
 	status := &pb.ClusterStatus{}
 	if err := sdk.Ask(ctx, protocol.PathClusterStatus, &pb.ClusterStatusRequest{}, status); err != nil {
 		return "", err

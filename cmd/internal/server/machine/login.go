@@ -204,8 +204,8 @@ func (m *Machine) saveLogin(f *join.File) error {
 	return nil
 }
 
-// revokeFormerLogins ends the logins on the disks that have left. It runs a round after keepLogin has replaced the
-// login, so that commands on this machine have read the new one.
+// revokeFormerLogins ends the logins on the disks that have left, and the oldest of too many. It runs a round after
+// keepLogin has replaced the login, so that commands on this machine have read the new one.
 func (m *Machine) revokeFormerLogins(ctx context.Context) error {
 	return m.disks.RevokeFormerLogins(func(id protocol.ID) error {
 		err := operator.New(m.client).RevokeCertificate(ctx, id)
