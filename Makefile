@@ -205,12 +205,13 @@ spec: ## model-check the TLA+ specification (needs Java, and TLA2TOOLS=path of t
 	docs/internals/spec/check
 
 # `go test -fuzz` would link a package again for each of its targets.
+# Without a limit of its own, minimizing one new input takes a minute, or half of a FUZZTIME that counts runs.
 fuzz: ## every fuzz target of the folders FUZZED (all) for FUZZTIME (10s) each
 	@set -e; cache=$$($(GO) env GOCACHE)/fuzz/$(MODULE); for dir in $(FUZZED); do \
 		$(GO) test -c -vet=off -ldflags=-w -fuzz . -o $(BIN)/fuzz.test ./$$dir; \
 		for target in $$(grep -ho '^func Fuzz[A-Za-z0-9_]*' $$dir/*_test.go | cut -d' ' -f2); do \
 			echo "$$dir $$target"; \
-			(cd $$dir && $(BIN)/fuzz.test -test.run '^$$' -test.fuzz "^$$target\$$" -test.fuzztime $(FUZZTIME) -test.fuzzcachedir $$cache/$$dir); \
+			(cd $$dir && $(BIN)/fuzz.test -test.run '^$$' -test.fuzz "^$$target\$$" -test.fuzztime $(FUZZTIME) -test.fuzzminimizetime 100x -test.fuzzcachedir $$cache/$$dir); \
 		done; \
 	done
 
