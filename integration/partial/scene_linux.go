@@ -104,6 +104,12 @@ func (s *Scene) perform(h *Host, step Step) error {
 	if step.Action == "wait" || step.Action == "read" {
 		return errNothingToDo
 	}
+	if step.Action == "restart-server" {
+		// Whoever goes to restart a server, and finds its machine off, switches it on.
+		if err := s.endCause(h, Step{Action: startServer}); err != nil && err != errNothingToDo {
+			return err
+		}
+	}
 	if step.Action != startServer && !slices.Contains(s.listReachable(), h) {
 		return errImpossible
 	}
