@@ -27,7 +27,13 @@ const (
 	settlePause = 15 * time.Second
 )
 
-const copies = 3
+const (
+	copies = 3
+	// removedDisks are the six plain disks and a lost one.
+	removedDisks = 7
+	// mostSenders is enough for the keys, the machines' logins, and a certificate for each start of a metaserver.
+	mostSenders, rowsOfSender = 30, 5
+)
 
 // measures are what a store has, by name. "rows x" counts the table x of metaserver/state/core_tablekeys.go.
 type measures map[string]int
@@ -50,8 +56,9 @@ func listAllowances(age time.Duration, got measures) measures {
 		"rows J": protocol.MaxJoinTokens,
 		// The last 16 layouts, and the last 32 sweeps with the current one.
 		"rows L": 16, "rows S": 33,
-		// Six plain disks and a lost one were removed, and their numbers stay taken.
-		"rows n": 7, "rows i": 7,
+		// The numbers of removed disks stay taken. Each revokes its own certificate, and its machine's login.
+		"rows n": removedDisks, "rows i": removedDisks, "rows C": 2 * removedDisks,
+		"rows &": rowsOfSender * mostSenders,
 		// The key of the second site.
 		"rows K": 1,
 		// The replicator and the leader's backups go on, each in a session with its last results.

@@ -15,7 +15,7 @@ import (
 
 // From feature level 10 on, object rows say who has changed them, by the number of a sender. A sender is a key together
 // with the users and roles in whose name it acts. It gets its number with its first change of an object, and keeps it
-// for good. Sessions have no numbers of their own, so the table grows only with keys, users and roles.
+// for good. Sessions have no numbers of their own, so only keys, users, roles and certificates add rows.
 
 // senderLevel is the feature level from which senders are recorded.
 const senderLevel = 10
