@@ -222,7 +222,8 @@ func (p *database) Get(key []byte) ([]byte, bool, error) {
 	if err := p.health.failure(); err != nil {
 		return nil, false, err
 	}
-	return p.lookups.get(p.db, key)
+	value, found, err := p.lookups.get(p.db, key)
+	return value, found, p.health.noteRead(err)
 }
 
 // Scan reads the rows as they are when it begins.
@@ -230,7 +231,7 @@ func (p *database) Scan(lower, upper []byte, fn func(key, value []byte) bool) er
 	if err := p.health.failure(); err != nil {
 		return err
 	}
-	return scan(p.db, p.dead, lower, upper, fn)
+	return p.health.noteRead(scan(p.db, p.dead, lower, upper, fn))
 }
 
 // View returns a snapshot of the table. The rows that the snapshot shows keep their disk
@@ -374,14 +375,15 @@ func (v *pebbleView) Get(key []byte) ([]byte, bool, error) {
 	if err := v.health.failure(); err != nil {
 		return nil, false, err
 	}
-	return getCopy(v.snapshot, key)
+	value, found, err := getCopy(v.snapshot, key)
+	return value, found, v.health.noteRead(err)
 }
 
 func (v *pebbleView) Scan(lower, upper []byte, fn func(key, value []byte) bool) error {
 	if err := v.health.failure(); err != nil {
 		return err
 	}
-	return scan(v.snapshot, v.dead, lower, upper, fn)
+	return v.health.noteRead(scan(v.snapshot, v.dead, lower, upper, fn))
 }
 
 func (v *pebbleView) Close() error {
