@@ -356,9 +356,10 @@ func TestMoveInTakesMinIOsSpace(t *testing.T) {
 			w.minio.Stop()
 			w.expect(0, "erasure code "+code, slices.Concat([]string{"estimate"}, w.minio.Folders)...)
 			w.startOnVolume()
-			ratio := float64(sumFiles(t, w.find("_ashlar/blocks/data"))) / float64(sumFiles(t, w.find("store")))
+			// The journals beside the folders of blocks do not grow with the store.
+			ratio := float64(sumFiles(t, w.find("_ashlar/blocks/data/??"))) / float64(sumFiles(t, w.find("store")))
 			t.Logf("the blocks take %.3f times MinIO's bytes", ratio)
-			if ratio > 1.1 || ratio < 0.9 {
+			if ratio > 1.05 || ratio < 0.95 {
 				t.Error("that must be about 1")
 			}
 
