@@ -202,7 +202,8 @@ func TestARestoreReportsNoDamage(t *testing.T) {
 	s := newSite(t)
 	s.must(s.put("file", 1))
 	s.backUp()
-	head := protocol.Hash(s.listOwn("head-")[fmt.Sprint("head-", s.lastBackup().Slot)].GetBlocks().GetHashes())
+	name := fmt.Sprint("head-", s.lastBackup().Slot)
+	head := protocol.Hash(s.listOwn("head-")[name].GetBlocks().GetHashes())
 	s.backUp()
 	s.stop()
 	s.must(os.Remove(filepath.Join(s.dir, "block", "data", head.String()[:2], head.String()[2:4], head.String())))
@@ -211,7 +212,11 @@ func TestARestoreReportsNoDamage(t *testing.T) {
 	wait.Until(t, "the inventory, and the end of the damaged backup", func() bool {
 		status := s.status()
 		if status.GetLostBlocks() > 0 {
-			t.Fatalf("%d blocks are reported as lost", status.GetLostBlocks())
+			// A deleted object's references end with a later log entry. Until then, nothing says that they were a backup's.
+			if slices.Equal(s.listOwn("head-")[name].GetBlocks().GetHashes(), head[:]) {
+				t.Fatalf("%d blocks are reported as lost", status.GetLostBlocks())
+			}
+			return false
 		}
 		stat, err := s.c.StatBlock(t.Context(), head)
 		return err == nil && stat.References == 0 && !status.GetNodes()[0].GetSuspect() && !slices.Contains(s.listFindings(), "backup-unusable")
