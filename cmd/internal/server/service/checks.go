@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -176,6 +177,16 @@ func (s *roleService) findOmittedDisk() string {
 	return ""
 }
 
+// adviseRename helps if the omitted folder has a mistyped name, and the line has the right one.
+func (s *roleService) adviseRename(omitted string) string {
+	for _, dir := range s.listAddedFolders() {
+		if _, err := os.Lstat(dir); errors.Is(err, os.ErrNotExist) && filepath.Dir(dir) == filepath.Dir(omitted) {
+			return fmt.Sprintf(". To rename that folder, run `systemctl stop %s` and `%s`, and then this line", s.unit, advice.Join("mv", "-T", omitted, dir))
+		}
+	}
+	return ""
+}
+
 // checkRestart refuses to stop a server that serves, if that would harm the cluster. Otherwise no other server is allowed
 // to stop until ctx is done.
 func (s *roleService) checkRestart(ctx context.Context) error {
@@ -184,7 +195,8 @@ func (s *roleService) checkRestart(ctx context.Context) error {
 	}
 	override := fmt.Sprintf("To go on anyway, run `systemctl stop %s`, and then this line", s.unit)
 	if dir := s.findOmittedDisk(); dir != "" {
-		return protocol.Errorf(protocol.PreconditionFailed, "%s has data in %s, which this line leaves out; name the folders of all disks. Nothing was changed", s.unit, dir)
+		return protocol.Errorf(protocol.PreconditionFailed, "%s has data in %s, which this line leaves out; name the folders of all disks. Nothing was changed%s",
+			s.unit, dir, s.adviseRename(dir))
 	}
 	err := repeatCheck(ctx, func() error { return s.askToStop(ctx) })
 	// A cluster without a leader does not serve, and this restart may be what it needs.
