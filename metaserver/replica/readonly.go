@@ -41,7 +41,7 @@ func (r *Replica) openDiskReadOnly() (err error) {
 	if err != nil {
 		return err
 	}
-	r.states = newStates(g)
+	r.states = newStates(g, r.giveWayAfterRead)
 	p, err := r.planRepair(g)
 	if err != nil {
 		return err

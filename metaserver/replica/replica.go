@@ -130,7 +130,7 @@ func (r *Replica) openDisk() (err error) {
 	if err != nil {
 		return err
 	}
-	r.states = newStates(g)
+	r.states = newStates(g, r.giveWayAfterRead)
 	index, _ := g.machine.Applied()
 	r.progress.publish(index, g.machine)
 	return r.folder.removeUnused()

@@ -74,25 +74,6 @@ func (m *moment) ClusterRow() (*record.Cluster, error) {
 	return m.cluster, m.err
 }
 
-// localView reports a failed read as Unavailable, so that the client asks another metaserver, which has its own table.
-type localView struct{ state.View }
-
-func (v localView) Get(key []byte) ([]byte, bool, error) {
-	value, found, err := v.View.Get(key)
-	return value, found, explainFailedRead(err)
-}
-
-func (v localView) Scan(lower, upper []byte, fn func(key, value []byte) bool) error {
-	return explainFailedRead(v.View.Scan(lower, upper, fn))
-}
-
-func explainFailedRead(err error) error {
-	if err == nil {
-		return nil
-	}
-	return protocol.Errorf(protocol.Unavailable, "this metaserver cannot read its metadata: %w", err)
-}
-
 // states holds the current state database, and counts the readers of each open one. Only raft's FSM goroutine replaces
 // the database or uses its state machine.
 type states struct {
@@ -107,11 +88,13 @@ type states struct {
 	open int
 	idle chan struct{}
 	errs []error
+
+	onFailedRead func(error) error
 }
 
-func newStates(g *generation) *states {
+func newStates(g *generation, onFailedRead func(error) error) *states {
 	g.refs = 1
-	return &states{current: g, open: 1, idle: make(chan struct{})}
+	return &states{current: g, onFailedRead: onFailedRead, open: 1, idle: make(chan struct{})}
 }
 
 // view returns a view of the current state.
@@ -122,7 +105,7 @@ func (s *states) view() (state.View, error) {
 		return nil, errClosed()
 	}
 	if s.shared == nil {
-		s.shared = &moment{View: localView{s.current.table.View()}, encoded: s.cluster, of: s.current, refs: 1}
+		s.shared = &moment{View: watchedView{s.current.table.View(), s.onFailedRead}, encoded: s.cluster, of: s.current, refs: 1}
 		s.current.refs++
 	}
 	s.shared.refs++

@@ -83,54 +83,6 @@ func TestAFailedDiskEndsTheTableOnly(t *testing.T) {
 	}
 }
 
-func TestAFailedReadEndsTheTable(t *testing.T) {
-	get := func(r state.Reader) error {
-		_, _, err := r.Get([]byte("key"))
-		return err
-	}
-	scan := func(r state.Reader) error { return r.Scan(nil, nil, func(_, _ []byte) bool { return true }) }
-	inView := func(read func(state.Reader) error) func(*table.Pebble) error {
-		return func(p *table.Pebble) error {
-			v := p.View()
-			return errors.Join(read(v), v.Close())
-		}
-	}
-	for name, read := range map[string]func(*table.Pebble) error{
-		"get":            func(p *table.Pebble) error { return get(p) },
-		"scan":           func(p *table.Pebble) error { return scan(p) },
-		"get in a view":  inView(get),
-		"scan in a view": inView(scan),
-	} {
-		for errno, ends := range map[syscall.Errno]bool{syscall.EIO: true, syscall.EMFILE: false} {
-			t.Run(fmt.Sprint(name, ": ", errno), func(t *testing.T) {
-				var fails atomic.Bool
-				fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
-					if fails.Load() && op.Kind == errorfs.OpFileReadAt && strings.HasSuffix(op.Path, ".sst") {
-						return errno
-					}
-					return nil
-				}))
-				p := openPebble(t, table.PebbleConfig{Dir: "db", Create: true, FS: fs})
-				if err := errors.Join(p.Write([]state.Mutation{tabletest.Set("key", "value")}), p.Sync(), p.Close()); err != nil {
-					t.Fatal(err)
-				}
-				// A start moves the row from the log into a table file. A read-only one reads nothing in the background.
-				if err := openPebble(t, table.PebbleConfig{Dir: "db", FS: fs}).Close(); err != nil {
-					t.Fatal(err)
-				}
-				p = openPebble(t, table.PebbleConfig{Dir: "db", FS: fs, ReadOnly: true})
-				fails.Store(true)
-				if err := read(p); !errors.Is(err, errno) {
-					t.Fatalf("the read gives %v", err)
-				}
-				if hasEnded := p.Err() != nil; hasEnded != ends {
-					t.Errorf("the table's failure is %v", p.Err())
-				}
-			})
-		}
-	}
-}
-
 func untilTrue(ok func() bool) {
 	for !ok() {
 		time.Sleep(time.Millisecond)

@@ -12,7 +12,7 @@
 // stores the index of the log entry that was applied last, from where replay continues.
 // Pebble makes these promises: after a crash, the table holds the first batches up to some
 // point, each complete. Sync and Checkpoint make durable what was written before. After a
-// failed write or read, the table no longer responds.
+// failed write, the table no longer responds.
 //
 // Invariants:
 //

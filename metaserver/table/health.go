@@ -1,12 +1,10 @@
 package table
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -50,16 +48,6 @@ func (h *health) recordFailure(what string, err error) error {
 
 func (h *health) noteCorruption(i pebble.DataCorruptionInfo) {
 	_ = h.recordFailure("read", metadamage.New(metadamage.Table, i.Path, i.Details))
-}
-
-// noteRead ends the table if the disk has failed a read. Otherwise a leader with a bad sector would go on leading, and
-// fail those reads for good. A lack of descriptors or of memory passes.
-func (h *health) noteRead(err error) error {
-	errno, isOfSystem := errors.AsType[syscall.Errno](err)
-	if !isOfSystem || errno == syscall.EMFILE || errno == syscall.ENFILE || errno == syscall.ENOMEM {
-		return err
-	}
-	return h.recordFailure("read", err)
 }
 
 func (h *health) failure() error {

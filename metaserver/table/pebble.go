@@ -222,8 +222,7 @@ func (p *database) Get(key []byte) ([]byte, bool, error) {
 	if err := p.health.failure(); err != nil {
 		return nil, false, err
 	}
-	value, found, err := p.lookups.get(p.db, key)
-	return value, found, p.health.noteRead(err)
+	return p.lookups.get(p.db, key)
 }
 
 // Scan reads the rows as they are when it begins.
@@ -231,7 +230,7 @@ func (p *database) Scan(lower, upper []byte, fn func(key, value []byte) bool) er
 	if err := p.health.failure(); err != nil {
 		return err
 	}
-	return p.health.noteRead(scan(p.db, p.dead, lower, upper, fn))
+	return scan(p.db, p.dead, lower, upper, fn)
 }
 
 // View returns a snapshot of the table. The rows that the snapshot shows keep their disk
@@ -375,15 +374,14 @@ func (v *pebbleView) Get(key []byte) ([]byte, bool, error) {
 	if err := v.health.failure(); err != nil {
 		return nil, false, err
 	}
-	value, found, err := getCopy(v.snapshot, key)
-	return value, found, v.health.noteRead(err)
+	return getCopy(v.snapshot, key)
 }
 
 func (v *pebbleView) Scan(lower, upper []byte, fn func(key, value []byte) bool) error {
 	if err := v.health.failure(); err != nil {
 		return err
 	}
-	return v.health.noteRead(scan(v.snapshot, v.dead, lower, upper, fn))
+	return scan(v.snapshot, v.dead, lower, upper, fn)
 }
 
 func (v *pebbleView) Close() error {

@@ -70,7 +70,7 @@ func (v *Verbs) Put(ctx context.Context, q *pb.IdentityPutRequest) (*pb.Identity
 	// the response.
 	view, err := v.cfg.Applied(ctx)
 	if err != nil {
-		return nil, err
+		return nil, protocol.Errorf(protocol.UnknownOutcome, "the change was made, but its result cannot be read: %w", err)
 	}
 	ans.Changed = result.GetChanged()
 	ans.Version, err = readView(view, func(r state.Reader, _ *record.Cluster) error {
