@@ -22,6 +22,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/internal/server/ports"
+	"github.com/ashlar/ashlar/internal/disk/mount"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol"
@@ -179,9 +180,13 @@ func (s *roleService) findOmittedDisk() string {
 
 // adviseRename helps if the omitted folder has a mistyped name, and the line has the right one.
 func (s *roleService) adviseRename(omitted string) string {
+	if isPoint, err := mount.IsPoint(omitted); isPoint || err != nil {
+		return ""
+	}
 	for _, dir := range s.listAddedFolders() {
 		if _, err := os.Lstat(dir); errors.Is(err, os.ErrNotExist) && filepath.Dir(dir) == filepath.Dir(omitted) {
-			return fmt.Sprintf(". To rename that folder, run `systemctl stop %s` and `%s`, and then this line", s.unit, advice.Join("mv", "-T", omitted, dir))
+			return fmt.Sprintf(". If that name is the mistyped one, and the cluster can spare this server for a moment, "+
+				"run `systemctl stop %s` and `%s`, and then this line", s.unit, advice.Join("mv", "-T", omitted, dir))
 		}
 	}
 	return ""
