@@ -257,7 +257,7 @@ func restoreWithoutRecoveryKey(o *operator) {
 		o.follow(restorePage, "Back up the metadata")
 	}
 	o.send("ashlar-monday", o.hosts["host1"])
-	gatewayKeys := o.you.must(`ashlar key list | awk '/gateway/ { print $1 }'`)
+	otherKeys := o.you.must(`ashlar key list | awk -v own="$1" 'NR > 1 && $1 != own { print $1 }'`, o.words["ID"])
 	for _, h := range o.listHosts("metaserver") {
 		h.kill()
 		h.mountEmpty(metaDisk)
@@ -271,8 +271,8 @@ func restoreWithoutRecoveryKey(o *operator) {
 	o.follow(deployPage, "Start the other metaservers", "Start the blockservers", "Start the gateway")
 	gateway.isLockedOut = false
 	o.typeLines(lines[1:]...)
-	// The gateway has got a new key when it joined again.
-	o.you.must("for id in $1; do ashlar key revoke $id; done", gatewayKeys)
+	// The gateway has got a new key when it joined again, and nothing uses a key that a slip has made.
+	o.you.must("for id in $1; do ashlar key revoke $id; done", otherKeys)
 	o.you.must(inSession("ashlar certificate ca >ca.pem; AWS_SECRET_ACCESS_KEY=$(cut -d : -f 2 new.key)"))
 	o.follow(restorePage, "Check, then resume garbage collection")
 }
