@@ -280,8 +280,12 @@ func TestSpaceReturnsAfterALargeDelete(t *testing.T) {
 			t.Fatal(r, err)
 		}
 	}
+	// If a compaction falls between the deletes, the later ones can be too few for another, or for a new snapshot.
+	const kept, slack = objects / 10 * objectSize, 2 * leastPinned
 	for _, m := range g.members {
-		wait.Until(t, m.name+" has freed the space", func() bool { return m.measureTables() < objects*objectSize/3 })
+		if !wait.For(func() bool { return m.measureTables() < kept+slack }) {
+			t.Fatalf("%s still has %d bytes of tables, and its snapshot has %d", m.name, m.measureTables(), m.Status().Snapshot.Size)
+		}
 	}
 }
 
