@@ -63,6 +63,8 @@ var proxies = []struct{ program, args, config string }{
 		PidFile apache.pid
 		ErrorLog apache.log
 		Timeout 300
+		# The uploader does not reconnect, and its check of an upload can take longer than the default of 5 seconds.
+		KeepAliveTimeout 300
 		Listen FRONT
 		AllowEncodedSlashes NoDecode
 		ProxyPreserveHost On
