@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
@@ -11,12 +12,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-const (
-	// findLeaderTimeout bounds the search for the leader.
-	findLeaderTimeout = 10 * time.Second
-	// confirmTimeout leaves time to find the successor of a leader that hangs.
-	confirmTimeout = findLeaderTimeout / 2
-)
+// confirmTimeout leaves time to find the successor of a leader that hangs.
+const confirmTimeout = maxElectionWait / 2
 
 // WithLeader runs fn with a client of the admin ports and the leader's address.
 func (a *App) WithLeader(ctx context.Context, fn func(ctx context.Context, c *admin.Client, addr string) error) error {
@@ -54,10 +51,10 @@ func (a *App) awaitLeaderAdmin(ctx context.Context, c *admin.Client, named strin
 		defer sdk.Close()
 		asked, find = a.Endpoints, func(ctx context.Context) (string, error) { return findLeaderInStatus(ctx, sdk) }
 	}
-	finding, cancel := context.WithTimeout(ctx, findLeaderTimeout)
+	finding, cancel := context.WithTimeout(ctx, maxElectionWait)
 	defer cancel()
 	// The last attempt that the timeout has not cut short names the cause, such as a closed port.
-	cause := NoLeaderWithin(findLeaderTimeout)
+	cause := NoLeaderWithin(maxElectionWait)
 	addr, err := OutlastElection(finding, asked, func() (string, error) {
 		addr, err := find(finding)
 		if err == nil {
@@ -70,6 +67,10 @@ func (a *App) awaitLeaderAdmin(ctx context.Context, c *admin.Client, named strin
 	})
 	if err != nil && finding.Err() != nil && ctx.Err() == nil {
 		err = cause
+	}
+	// The search changes nothing, and the command has not sent its own request yet.
+	if lost, ok := errors.AsType[*protocol.Error](err); ok && lost.Kind == protocol.UnknownOutcome && mayLackLeader(err) {
+		err = protocol.Errorf(protocol.Unavailable, "%s; check that metaserver with `ashlar status`, then try again", lost.Detail)
 	}
 	return addr, err
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -42,6 +43,21 @@ func TestTheSuccessorOfAHungLeaderIsFound(t *testing.T) {
 	want := successor.Listener.Addr().String()
 	if got, err := new(App).awaitLeaderAdmin(t.Context(), c, want); got != want || err != nil {
 		t.Errorf("the leader is %q, not %q: %v", got, want, err)
+	}
+}
+
+func TestAHungLeaderLeavesNoDoubtOfTheOutcome(t *testing.T) {
+	t.Parallel()
+	hung := listenWithoutAnswer(t)
+	follower := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(admin.Hello{Server: "second", Leader: "first", LeaderAdmin: hung})
+	}))
+	defer follower.Close()
+	c := admin.NewClient(protocol.ID{})
+	defer c.Close()
+	_, err := new(App).awaitLeaderAdmin(t.Context(), c, follower.Listener.Addr().String())
+	if protocol.KindOf(err) != protocol.Unavailable || !strings.Contains(err.Error(), hung) {
+		t.Errorf("the command has sent no change, but the error is %v", err)
 	}
 }
 
