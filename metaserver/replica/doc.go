@@ -84,7 +84,7 @@
 //   - *mirrored before told*: while the state names a mirror, a result or a linearizable view of the leader waits until
 //     that member has stored its entries, or until a later entry has paused the mirror (mirror.go). Without a
 //     leader, the member that reads sends them itself (mirror_alone.go).
-//   - *fail-stop*: after a failed write or sync, after a failed read that others can serve, or if its state differs from the
+//   - *fail-stop*: after a failed write or sync, after a failed read among three or more voters, or if its state differs from the
 //     majority's, this member responds to nobody any more. Its port is closed, and OnFatal is
 //     called once.
 //   - *removed by the log*: a member learns that it was removed only from a committed configuration, either in its own

@@ -34,8 +34,9 @@ func (v watchedView) Scan(lower, upper []byte, fn func(key, value []byte) bool) 
 }
 
 // giveWayAfterRead ends a member whose disk has failed a read, and has the client ask another. Otherwise a leader with a
-// bad sector would go on leading, and fail those reads for good. A member that nobody can stand in for goes on serving
-// what it can read. The outcome is unknown, because some requests read after their change.
+// bad sector would go on leading, and fail those reads for good. A read-only member, or one of fewer than three voters,
+// goes on serving what it can read. Voters that are down count too, so the group may lack a quorum until this member has
+// restarted. The outcome is unknown, because some requests read after their change.
 func (r *Replica) giveWayAfterRead(err error) error {
 	if r.cfg.ReadOnly || len(votersOf(r.committed.newest().servers)) < votersWithSpare {
 		return err

@@ -83,6 +83,34 @@ func TestAFailedDiskEndsTheTableOnly(t *testing.T) {
 	}
 }
 
+// The replica decides by the system's error whether it stops.
+func TestAFailedReadKeepsTheSystemsError(t *testing.T) {
+	var fails atomic.Bool
+	fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if fails.Load() && op.Kind == errorfs.OpFileReadAt && strings.HasSuffix(op.Path, ".sst") {
+			return syscall.EIO
+		}
+		return nil
+	}))
+	p := openPebble(t, table.PebbleConfig{Dir: "db", Create: true, FS: fs})
+	if err := errors.Join(p.Write([]state.Mutation{tabletest.Set("key", "value")}), p.Sync(), p.Close()); err != nil {
+		t.Fatal(err)
+	}
+	// A start moves the row from the log into a table file. A read-only one reads nothing in the background.
+	if err := openPebble(t, table.PebbleConfig{Dir: "db", FS: fs}).Close(); err != nil {
+		t.Fatal(err)
+	}
+	v := openPebble(t, table.PebbleConfig{Dir: "db", FS: fs, ReadOnly: true}).View()
+	defer v.Close()
+	fails.Store(true)
+	_, _, ofGet := v.Get([]byte("key"))
+	for _, err := range []error{ofGet, v.Scan(nil, nil, func(_, _ []byte) bool { return true })} {
+		if !errors.Is(err, syscall.EIO) {
+			t.Errorf("the read gives %v", err)
+		}
+	}
+}
+
 func untilTrue(ok func() bool) {
 	for !ok() {
 		time.Sleep(time.Millisecond)
