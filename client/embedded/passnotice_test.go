@@ -38,6 +38,8 @@ func TestChangeToPasses(t *testing.T) {
 
 	work := startWork(t, openTLS(t, c, a.Issue(trust.Client)), openTLS(t, c, limited))
 	for i := range c.Endpoints() {
+		// Otherwise each new leader may be killed at once, until a request has used up its retries.
+		work.waitForMore(t, 10)
 		if err := errors.Join(c.KillMetaserver(i), c.RestartMetaserver(t.Context(), i)); err != nil {
 			t.Fatal(err)
 		}
@@ -47,10 +49,7 @@ func TestChangeToPasses(t *testing.T) {
 			t.Fatalf("blockserver %d does not ask for passes", i)
 		}
 	}
-	before := work.done.Load()
-	if !wait.For(func() bool { return work.Err() != nil || work.done.Load() >= before+50 }) {
-		t.Error("the clients do not go on")
-	}
+	work.waitForMore(t, 50)
 	work.end(t)
 	h := showing(t, a.Issue(trust.Admin))
 	for _, addr := range append(c.AdminEndpoints(), c.BlockEndpoints()...) {

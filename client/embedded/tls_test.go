@@ -236,10 +236,7 @@ func TestNewAuthorityUnderLoad(t *testing.T) {
 		trusttest.Write(t, f.CA, next.PEM())
 	}
 	waitForAll("nobody trusts the old CA", func(url string) bool { return strings.Contains(response(ofOld, url), refusal) })
-	before := work.done.Load()
-	if !wait.For(func() bool { return work.done.Load() >= before+20 || work.Err() != nil }) {
-		t.Error("the clients do not go on with the new CA")
-	}
+	work.waitForMore(t, 20)
 	work.end(t)
 }
 
@@ -248,6 +245,15 @@ type work struct {
 	context.Context
 	done atomic.Int64
 	end  func(*testing.T)
+}
+
+// waitForMore also returns if a client has failed. work.end reports that.
+func (w *work) waitForMore(t *testing.T, objects int64) {
+	t.Helper()
+	before := w.done.Load()
+	if !wait.For(func() bool { return w.Err() != nil || w.done.Load() >= before+objects }) {
+		t.Error("the clients do not go on")
+	}
 }
 
 func startWork(t *testing.T, clients ...*client.Client) *work {
