@@ -57,3 +57,27 @@ func (l *leading) observed(node protocol.NodeID) Sighting {
 	}
 	return l.sight.sightingOf(node)
 }
+
+// sightings holds the health of all nodes at one moment.
+type sightings map[protocol.NodeID]Sighting
+
+func (s sightings) of(node protocol.NodeID) Sighting {
+	if seen, ok := s[node]; ok {
+		return seen
+	}
+	return Sighting{Reachable: true}
+}
+
+// listSightings is observed for all nodes at once.
+func (l *leading) listSightings() sightings {
+	if l == nil {
+		return nil
+	}
+	l.sight.mu.Lock()
+	defer l.sight.mu.Unlock()
+	all := make(sightings, len(l.sight.seen))
+	for node, at := range l.sight.seen {
+		all[node] = at.Sighting
+	}
+	return all
+}

@@ -171,7 +171,7 @@ type riskScan struct {
 // risk.countLosses returned before r was opened.
 func (l *leading) advanceRiskScan(r state.Reader, s *riskScan, losses int) (more bool, err error) {
 	begun := time.Now()
-	obs, err := l.observe(r)
+	obs, err := l.observeCopies(r, l.listSightings())
 	if err != nil {
 		return false, err
 	}
@@ -204,8 +204,19 @@ func (l *leading) advanceRiskScan(r state.Reader, s *riskScan, losses int) (more
 	return false, err
 }
 
+// observeCopies is observe with the nodes as the status shows them. The schedule also avoids a node whose orders fail,
+// but that node may still serve its copies. If it keeps taking none, its pings fail (checkWork).
+func (l *leading) observeCopies(r state.Reader, seen sightings) (schedule.Observation, error) {
+	obs, err := l.observe(r)
+	for i, n := range obs.Nodes {
+		node := seen.of(n.ID)
+		obs.Nodes[i].Reachable, obs.Nodes[i].Missing = node.Reachable, node.BadDisks > 0
+	}
+	return obs, err
+}
+
 func (l *leading) publishRisk(r state.Reader) error {
-	now, _, err := l.currentRisk(r)
+	now, _, err := l.currentRisk(r, l.listSightings())
 	l.metrics.atRisk.Set(float64(now.Blocks))
 	l.metrics.unreadable.Set(float64(now.Unreadable))
 	return err
@@ -214,8 +225,8 @@ func (l *leading) publishRisk(r state.Reader) error {
 // currentRisk returns the number of under-replicated blocks. It recounts them if there are at most riskPage block
 // records. For a larger cluster it returns the cached count, or an upper bound if there is none. isListed means that
 // the schedule has a row for each of them. Only an upper bound includes the lost blocks that only backups refer to.
-func (l *leading) currentRisk(r state.Reader) (now schedule.Risk, isListed bool, err error) {
-	obs, err := l.observe(r)
+func (l *leading) currentRisk(r state.Reader, seen sightings) (now schedule.Risk, isListed bool, err error) {
+	obs, err := l.observeCopies(r, seen)
 	if err != nil {
 		return now, false, err
 	}
@@ -253,7 +264,7 @@ func (l *leading) currentRisk(r state.Reader) (now schedule.Risk, isListed bool,
 }
 
 // DescribeCluster adds the leader's observations to s: which nodes respond, and how many blocks have too few readable
-// copies. Both come from the same term, because the count is meaningless until the nodes have responded. A follower
+// copies. Both come from the same pings, because the count is meaningless until the nodes have responded. A follower
 // knows only the copy counts in the metadata, and returns NotLeader if level is linearizable.
 func (d *Dispatcher) DescribeCluster(ctx context.Context, level pb.Level, s *pb.ClusterStatus) error {
 	l := d.leading.Load()
@@ -263,9 +274,10 @@ func (d *Dispatcher) DescribeCluster(ctx context.Context, level pb.Level, s *pb.
 	if err := d.describeUpgrade(ctx, l, s); err != nil {
 		return err
 	}
+	seen := l.listSightings()
 	for _, n := range s.GetNodes() {
-		seen := l.observed(protocol.NodeID(n.GetNode()))
-		seen.Describe(n)
+		node := seen.of(protocol.NodeID(n.GetNode()))
+		node.Describe(n)
 	}
 	if l == nil {
 		s.AtRiskBlocks = s.GetCounters().GetUnderReplicatedBlocks()
@@ -277,7 +289,7 @@ func (d *Dispatcher) DescribeCluster(ctx context.Context, level pb.Level, s *pb.
 		return err
 	}
 	return d.readState(ctx, func(r state.Reader) error {
-		now, isListed, err := l.currentRisk(r)
+		now, isListed, err := l.currentRisk(r, seen)
 		s.AtRiskBlocks, s.UnreadableBlocks, s.AtRiskAtMost, s.AtRiskIsListed = now.Blocks, now.Unreadable, now.AtMost, isListed
 		if !now.AtMost {
 			s.LostBlocks = &now.Lost

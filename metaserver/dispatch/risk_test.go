@@ -3,6 +3,7 @@ package dispatch_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -96,6 +97,37 @@ func TestNewLeaderTellsWhoHasAnswered(t *testing.T) {
 			return s.Nodes[0].Answered && s.UnreadableBlocks == 1
 		})
 	})
+}
+
+func TestTheRiskAgreesWithTheNodesOfTheStatus(t *testing.T) {
+	for kind, fallSilent := range map[protocol.Kind]bool{protocol.Unavailable: true, protocol.Busy: false} {
+		t.Run(kind.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newBed(t, 3)
+				b.commitObject("a", 1, 2, 3)
+				nodes := &halfBrokenNodes{Nodes: b, orders: func(string) error { return protocol.Errorf(kind, "the order has failed") }}
+				nodes.isBroken.Store(true)
+				d := dispatch.New(dispatch.Config{Log: b, Nodes: nodes, Registry: prometheus.NewRegistry(), Ping: new(silence).ping})
+				b.runDispatcher(d, 1)
+				var s *pb.ClusterStatus
+				for second := range 60 {
+					time.Sleep(time.Second)
+					synctest.Wait()
+					s = &pb.ClusterStatus{Nodes: []*pb.BlockNode{{Node: 1}, {Node: 2}, {Node: 3}}}
+					if err := d.DescribeCluster(t.Context(), pb.Level_LEVEL_LINEARIZABLE, s); err != nil {
+						t.Fatal(err)
+					}
+					silent := len(slices.DeleteFunc(slices.Clone(s.Nodes), (*pb.BlockNode).GetReachable))
+					if (s.AtRiskBlocks > 0) != (silent > 0) || (s.UnreadableBlocks > 0) != (silent == 3) {
+						t.Fatalf("after %d seconds, %d nodes are silent in %v", second+1, silent, s)
+					}
+				}
+				if (s.UnreadableBlocks > 0) != fallSilent {
+					t.Errorf("after a minute: %v", s)
+				}
+			})
+		})
+	}
 }
 
 // slowBlocks is a log in which each scan of block records takes slowScan, as if there were very many.
