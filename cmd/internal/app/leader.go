@@ -2,7 +2,6 @@ package app
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
@@ -67,10 +66,6 @@ func (a *App) awaitLeaderAdmin(ctx context.Context, c *admin.Client, named strin
 	})
 	if err != nil && finding.Err() != nil && ctx.Err() == nil {
 		err = cause
-	}
-	// The search changes nothing, and the command has not sent its own request yet.
-	if lost, ok := errors.AsType[*protocol.Error](err); ok && lost.Kind == protocol.UnknownOutcome && mayLackLeader(err) {
-		err = protocol.Errorf(protocol.Unavailable, "%s; check that metaserver with `ashlar status`, then try again", lost.Detail)
 	}
 	return addr, err
 }

@@ -211,5 +211,5 @@ func (c *Client) Check(ctx context.Context, addr string, progress func(CheckProg
 		}
 		progress(line.CheckProgress)
 	}
-	return Recount{}, transportError(addr, cmp.Or(context.Cause(ctx), lines.Err(), err, io.ErrUnexpectedEOF))
+	return Recount{}, transportError(resp.Request.Method, addr, cmp.Or(context.Cause(ctx), lines.Err(), err, io.ErrUnexpectedEOF))
 }

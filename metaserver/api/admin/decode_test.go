@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -85,8 +86,10 @@ func TestClientSaysWhatIsKnown(t *testing.T) {
 			e := protocol.Errorf(protocol.NotLeader, "ask another")
 			e.Leader = "127.0.0.1:9"
 			writeError(w, e)
-		case PathTransfer:
+		case PathTransfer, PathHello, PathBackup:
 			panic(http.ErrAbortHandler)
+		case PathTokenList, PathTokenRevoke:
+			w.Header().Set("Content-Length", "1") // The body is missing.
 		case PathSnapshot:
 			writePlain(w, 500, "what")
 		case PathRemoveMember:
@@ -102,6 +105,9 @@ func TestClientSaysWhatIsKnown(t *testing.T) {
 	if e := protocol.AsError(joined); e == nil || e.Kind != protocol.NotLeader || e.Leader != "127.0.0.1:9" {
 		t.Errorf("not-leader arrives as %v", joined)
 	}
+	_, greeted := c.Hello(t.Context(), addr)
+	_, copied := c.Backup(t.Context(), addr, io.Discard)
+	_, listed := c.ListTokens(t.Context(), addr)
 	for _, tc := range []struct {
 		name string
 		err  error
@@ -109,6 +115,10 @@ func TestClientSaysWhatIsKnown(t *testing.T) {
 	}{
 		{"nobody listens", c.Transfer(t.Context(), closed.Addr().String()), protocol.Unavailable},
 		{"cut before the answer", c.Transfer(t.Context(), addr), protocol.UnknownOutcome},
+		{"cut in the answer", c.RevokeToken(t.Context(), addr, "x"), protocol.UnknownOutcome},
+		{"a read is cut before the answer", greeted, protocol.Unavailable},
+		{"a read is cut in the answer", listed, protocol.Unavailable},
+		{"a backup is cut before the answer", copied, protocol.Unavailable},
 		{"no problem body", c.Snapshot(t.Context(), addr), protocol.Internal},
 		{"an answer without end", c.RemoveMember(t.Context(), addr, "x"), protocol.TooLarge},
 		{"no address", c.Transfer(t.Context(), "\x00"), protocol.InvalidArgument},
