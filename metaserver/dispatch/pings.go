@@ -79,6 +79,8 @@ type Sighting struct {
 	Disks []*pb.DiskStatus
 	// FailedDisks holds that of the other data folders.
 	FailedDisks []*pb.DiskStatus
+	// isRegistered means that the server at the node's address has registered as that node.
+	isRegistered bool
 	// SealsClaims means that the node authenticates its write acknowledgements with a MAC (package access).
 	SealsClaims bool
 	// AcceptsPlain means that the node has TLS, and accepts clients without it too.
@@ -112,7 +114,7 @@ type Sighting struct {
 func (s *Sighting) update(st *pb.BlockserverStatus) {
 	s.Scrub, s.SealsClaims, s.Acks, s.Devices, s.Disks = nil, st.GetSealsClaims(), 0, nil, nil
 	s.Known, s.Used, s.Free, s.Full, s.BadDisks, s.FullDisks, s.SharedDisks = true, 0, 0, len(st.GetDisks()) > 0, 0, 0, 0
-	s.Release = st.GetRelease()
+	s.Release, s.isRegistered = st.GetRelease(), st.GetRegistered()
 	s.supportedLevel, s.memory, s.AcceptsPlain = st.GetSupportedLevel(), st.GetMemoryBytes(), st.GetAcceptsPlain()
 	s.FailedDisks = nil
 	s.updateEncryption(st)

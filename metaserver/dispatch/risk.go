@@ -205,12 +205,13 @@ func (l *leading) advanceRiskScan(r state.Reader, s *riskScan, losses int) (more
 }
 
 // observeCopies is observe with the nodes as the status shows them. The schedule also avoids a node whose orders fail,
-// but that node may still serve its copies. If it keeps taking none, its pings fail (checkWork).
+// but that node may still serve its copies. Unless it is only busy, its pings fail in the end (checkWork).
 func (l *leading) observeCopies(r state.Reader, seen sightings) (schedule.Observation, error) {
 	obs, err := l.observe(r)
 	for i, n := range obs.Nodes {
 		node := seen.of(n.ID)
-		obs.Nodes[i].Reachable, obs.Nodes[i].Missing = node.Reachable, node.BadDisks > 0
+		cannotRegister := !node.isRegistered && !n.Reachable // It may have started on an empty folder.
+		obs.Nodes[i].Reachable, obs.Nodes[i].Missing = node.Reachable && !cannotRegister, node.BadDisks > 0
 	}
 	return obs, err
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
@@ -99,6 +100,38 @@ func TestNewLeaderTellsWhoHasAnswered(t *testing.T) {
 	})
 }
 
+// runWithNodes runs a dispatcher with the default timing, whose pings all get this status.
+func (b *bed) runWithNodes(nodes dispatch.Nodes, status *pb.BlockserverStatus) *dispatch.Dispatcher {
+	d := dispatch.New(dispatch.Config{
+		Log: b, Nodes: nodes, Registry: prometheus.NewRegistry(),
+		Ping: func(_ context.Context, addr string) (*pb.BlockserverStatus, error) {
+			own := proto.CloneOf(status)
+			own.Node = uint32(slices.Index([]string{nodeAddress(1), nodeAddress(2), nodeAddress(3)}, addr) + 1)
+			return own, nil
+		},
+	})
+	b.runDispatcher(d, 1)
+	return d
+}
+
+// Such a server may have started on an empty folder, at the address of the node.
+func TestAServerThatCannotRegisterServesNoCopies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBed(t, 3)
+		b.commitObject("a", 1, 2, 3)
+		nodes := &halfBrokenNodes{Nodes: b, orders: func(string) error { return protocol.Errorf(protocol.NotRegistered, "not registered") }}
+		nodes.isBroken.Store(true)
+		d := b.runWithNodes(nodes, &pb.BlockserverStatus{})
+		s := &pb.ClusterStatus{Nodes: []*pb.BlockNode{{Node: 1}}}
+		wait.Until(t, "the block is unreadable", func() bool {
+			return d.DescribeCluster(t.Context(), pb.Level_LEVEL_LINEARIZABLE, s) == nil && s.UnreadableBlocks == 1
+		})
+		if !s.Nodes[0].Reachable {
+			t.Error("the copies have counted until the pings failed")
+		}
+	})
+}
+
 func TestTheRiskAgreesWithTheNodesOfTheStatus(t *testing.T) {
 	for kind, fallSilent := range map[protocol.Kind]bool{protocol.Unavailable: true, protocol.Busy: false} {
 		t.Run(kind.String(), func(t *testing.T) {
@@ -107,8 +140,7 @@ func TestTheRiskAgreesWithTheNodesOfTheStatus(t *testing.T) {
 				b.commitObject("a", 1, 2, 3)
 				nodes := &halfBrokenNodes{Nodes: b, orders: func(string) error { return protocol.Errorf(kind, "the order has failed") }}
 				nodes.isBroken.Store(true)
-				d := dispatch.New(dispatch.Config{Log: b, Nodes: nodes, Registry: prometheus.NewRegistry(), Ping: new(silence).ping})
-				b.runDispatcher(d, 1)
+				d := b.runWithNodes(nodes, &pb.BlockserverStatus{Registered: true})
 				var s *pb.ClusterStatus
 				for second := range 60 {
 					time.Sleep(time.Second)
