@@ -86,6 +86,32 @@ func TestDoctorReportsNoOutageIfOnlyTheLeaderMissesTheBlockservers(t *testing.T)
 	}
 }
 
+// For a while, these blockservers pass doctor's probe. But they cannot learn new versions of the metadata, so they refuse puts.
+func TestDoctorReportsAnOutageIfTheBlockserversMissAllMetaservers(t *testing.T) {
+	c := newSingleRoles(t)
+	meta, one, two, gateway := c.addMachine("meta"), c.addMachine("one"), c.addMachine("two"), c.addMachine("gateway")
+	c.startMetaserver(meta, "meta", "--redundancy", "2", "--quorum", "2")
+	for _, m := range []*singleRole{one, two} {
+		c.startBlockserver(m, "--data", "blocks")
+	}
+	gateway.line = []string{"s3", "--listen", gateway.Address, "--join", c.admin()}
+	gateway.launch("--token", c.createToken("gateway"))
+	gateway.AwaitSuccess("doctor")
+	must(t, c.network.Drop(meta.host, "ip saddr { "+one.Address+", "+two.Address+" } tcp dport 7400"))
+	meta.Stop()
+	meta.launch() // A new leader sends orders at once.
+	missesBoth := func(f printedFinding) bool { return f.Code == "no-write-quorum" && strings.Contains(f.What, "1, 2") }
+	for _, m := range []*Machine{c.operator, gateway.Machine} {
+		wait.Until(t, "doctor reports the outage at "+m.Address, func() bool {
+			found, text := readFindings(m)
+			if strings.Contains(text, `"link-blocked"`) {
+				t.Fatalf("doctor at %s blames the leader's link instead:\n%s", m.Address, text)
+			}
+			return slices.ContainsFunc(found, missesBoth)
+		})
+	}
+}
+
 func TestDoctorDoesNotRepeatARefusedCommandLine(t *testing.T) {
 	tier.Need(t, tier.Full)
 	t.Parallel()

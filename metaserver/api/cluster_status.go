@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 
+	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/metaserver/mirror"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -48,7 +49,12 @@ func (a *API) status(ctx context.Context, q *pb.ClusterStatusRequest) (*pb.Clust
 // hideReasons removes the reasons why servers are unreachable, which can name folders and certificates.
 func hideReasons(s *pb.ClusterStatus) {
 	for _, n := range s.GetNodes() {
+		takesNoCopies := n.GetSilence() == pb.Link_NO_COPIES
 		hideReasonsOf(n)
+		// Such a node passes the probe of a gateway, which would blame the leader's link and doubt the outage.
+		if takesNoCopies {
+			n.Silence, n.WhySilent = pb.Link_NO_COPIES, advice.SilenceNoCopies+"an operator's `ashlar doctor` says why"
+		}
 	}
 	for _, m := range s.GetMembers() {
 		m.WhySilent, m.Silence, m.BadLinks = "", pb.Link_NONE, nil

@@ -98,4 +98,9 @@ func TestOnlyOperatorsSeeCodesAndLinks(t *testing.T) {
 	if n.SizeVT() > 0 {
 		t.Errorf("clients get %v", n)
 	}
+	n = &pb.BlockNode{Silence: pb.Link_NO_COPIES, WhySilent: "/srv/folder"}
+	hideReasons(&pb.ClusterStatus{Nodes: []*pb.BlockNode{n}})
+	if n.GetSilence() != pb.Link_NO_COPIES || strings.Contains(n.GetWhySilent(), "/srv") {
+		t.Errorf("of a node that takes no copies, clients get %v", n)
+	}
 }

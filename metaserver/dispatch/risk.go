@@ -204,8 +204,8 @@ func (l *leading) advanceRiskScan(r state.Reader, s *riskScan, losses int) (more
 	return false, err
 }
 
-// observeCopies is observe with the nodes as the status shows them. The schedule also avoids a node whose orders fail,
-// but that node may still serve its copies. Unless it is only busy, its pings fail in the end (checkWork).
+// observeCopies is observe for the count of blocks at risk. The schedule avoids a node whose orders fail. But if that
+// node is registered, it serves its copies, so they count until its pings fail too (checkWork).
 func (l *leading) observeCopies(r state.Reader, seen sightings) (schedule.Observation, error) {
 	obs, err := l.observe(r)
 	for i, n := range obs.Nodes {
@@ -265,7 +265,7 @@ func (l *leading) currentRisk(r state.Reader, seen sightings) (now schedule.Risk
 }
 
 // DescribeCluster adds the leader's observations to s: which nodes respond, and how many blocks have too few readable
-// copies. Both come from the same pings, because the count is meaningless until the nodes have responded. A follower
+// copies. Both come from the same term, because the count is meaningless until the nodes have responded. A follower
 // knows only the copy counts in the metadata, and returns NotLeader if level is linearizable.
 func (d *Dispatcher) DescribeCluster(ctx context.Context, level pb.Level, s *pb.ClusterStatus) error {
 	l := d.leading.Load()

@@ -51,23 +51,6 @@ func leaderCallsNoNode(f *Facts) {
 	}
 }
 
-func TestNodesThatCannotCallTheLeaderAreNoOutage(t *testing.T) {
-	takeNoCopies := func(f *Facts) {
-		for _, n := range f.Status.Nodes {
-			n.Silence, n.WhySilent = pb.Link_NO_COPIES, advice.SilenceNoCopies+"no leader responds"
-		}
-	}
-	found := merge(with(site(3, 1), leaderCallsNoNode, takeNoCopies, atRisk, transfers("", "", "")))
-	isOutage := func(f *pb.Finding) bool { return f.Severity == pb.Finding_CRITICAL }
-	if slices.ContainsFunc(found, isOutage) || !advice.LinkBlocked.Is(found[0]) || !strings.Contains(found[0].Steps[0].Text, "h1:7400") {
-		t.Errorf("the nodes serve this machine, and the findings are %v", found)
-	}
-	found = merge(with(site(3, 1), leaderCallsNoNode, takeNoCopies, atRisk, transfers("", "timeout", "timeout")))
-	if !slices.ContainsFunc(found, advice.BlocksUnreadable.Is) {
-		t.Errorf("two nodes serve nobody, and the findings are %v", found)
-	}
-}
-
 func TestOneCauseHasOneFinding(t *testing.T) {
 	nodeThreeIsSilent := func(f *Facts) { f.Status.Nodes[2].Reachable = false }
 	for name, c := range map[string]struct {

@@ -89,12 +89,12 @@ func (f Facts) listProbed(isReachable bool) []*pb.BlockNode {
 
 func (f Facts) hasFailedTransfer(n *pb.BlockNode) bool { return f.Transfers[n.GetNode()] != "" }
 
-// isLeaderCutOff reports whether all the blockservers that the leader cannot use serve this machine.
+// isLeaderCutOff reports whether all the blockservers that the leader cannot call serve this machine.
 func (f Facts) isLeaderCutOff() bool {
 	silent := f.listProbed(false)
 	return len(silent) > 0 && !slices.ContainsFunc(silent, func(n *pb.BlockNode) bool {
 		reason := advice.SilenceOf(n)
-		blamesLink := advice.IsUnanswered(reason) || reason == pb.Link_LATE || reason == pb.Link_NO_COPIES
+		blamesLink := advice.IsUnanswered(reason) || reason == pb.Link_LATE
 		return f.hasFailedTransfer(n) || !blamesLink
 	})
 }
@@ -115,11 +115,8 @@ func (j *judge) judgeService() {
 		}
 		what := "the leader on " + host + " cannot use the blockservers at " + nameAddresses(silent) + ", although they serve this machine"
 		step := mendSilence(advice.SilenceOf(silent[0]), silent[0].GetAddress()).On(host)
-		switch advice.SilenceOf(silent[0]) {
-		case pb.Link_LATE:
+		if advice.SilenceOf(silent[0]) == pb.Link_LATE {
 			step.Text = "check the load on the CPU of " + host + ", and the latency and the bandwidth of its links"
-		case pb.Link_NO_COPIES: // A node calls the leader to confirm its orders.
-			step = openFirewall(leader.GetClientAddress()).On(host)
 		}
 		j.add(advice.LinkBlocked.New(machineSubject(host), what+"; it cannot repair or delete blocks", step))
 		j.doubtsOutage = true
