@@ -102,15 +102,18 @@ func TestLargeJobsTakeTurnsAndDelayNoOther(t *testing.T) {
 	})
 }
 
-func TestTwoLargeJobsShareAMachineThatHasNoOthers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		begun := time.Now()
-		s := scheduler{cores: 2, sampleLoad: func() float64 { return 0 }}
-		s.run(slices.Repeat([]job{{pkg: hasManyClusters[0]}}, 6), func(job) { time.Sleep(time.Hour) })
-		if took := time.Since(begun).Truncate(time.Hour); took != 3*time.Hour {
-			t.Errorf("three rounds of an hour have taken %v", took)
-		}
-	})
+func TestLargeJobsOfTwoPackagesShareAMachineThatHasNoOthers(t *testing.T) {
+	one, two := job{pkg: hasManyClusters[0]}, job{pkg: hasManyClusters[1]}
+	for rounds, jobs := range map[time.Duration][]job{3: {one, one, one, two, two, two}, 4: {one, one, one, one}} {
+		synctest.Test(t, func(t *testing.T) {
+			begun := time.Now()
+			s := scheduler{cores: 2, sampleLoad: func() float64 { return 0 }}
+			s.run(jobs, func(job) { time.Sleep(time.Hour) })
+			if took := time.Since(begun).Truncate(time.Hour); took != rounds*time.Hour {
+				t.Errorf("%d rounds of an hour have taken %v", rounds, took)
+			}
+		})
+	}
 }
 
 func TestFewJobsWithBurstsRunAtOnce(t *testing.T) {

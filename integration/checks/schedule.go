@@ -24,8 +24,10 @@ type scheduler struct {
 	// sampleLoad returns the share of the CPU that was busy since the last call.
 	sampleLoad func() float64
 
-	running, runningLarge, runningBursts int
-	load                                 float64
+	running, runningBursts int
+	// runningLarge has the packages of the large jobs that run.
+	runningLarge []string
+	load         float64
 }
 
 type jobEnd struct {
@@ -59,27 +61,29 @@ func (s *scheduler) run(jobs []job, do func(job)) {
 	}
 }
 
-// chooseNext returns the index of a job that may start, or -1. Once only large jobs are left, two of them run at once, and the
-// second is taken from the end, so that the last one does not run alone.
+// chooseNext returns the index of a job that may start, or -1. Once only large jobs are left, two of them run at once, but
+// not two of one package: those of integration/partial starve each other's clusters.
 func (s *scheduler) chooseNext(waiting []job) int {
 	next := slices.IndexFunc(waiting, s.mayStart)
 	if next < 0 && s.running == 1 {
-		return len(waiting) - 1
+		return slices.IndexFunc(waiting, func(j job) bool { return !slices.Contains(s.runningLarge, j.pkg) })
 	}
 	return next
 }
 
 func (s *scheduler) mayStart(j job) bool {
 	if j.isLarge() {
-		return s.runningLarge == 0
+		return len(s.runningLarge) == 0
 	}
 	return !j.hasBursts() || s.runningBursts < mostWithBursts
 }
 
 func (s *scheduler) count(j job, change int) {
 	s.running += change
-	if j.isLarge() {
-		s.runningLarge += change
+	if j.isLarge() && change > 0 {
+		s.runningLarge = append(s.runningLarge, j.pkg)
+	} else if j.isLarge() {
+		s.runningLarge = slices.DeleteFunc(s.runningLarge, func(pkg string) bool { return pkg == j.pkg })
 	}
 	if j.hasBursts() {
 		s.runningBursts += change
