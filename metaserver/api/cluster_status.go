@@ -46,14 +46,15 @@ func (a *API) status(ctx context.Context, q *pb.ClusterStatusRequest) (*pb.Clust
 	return ans, nil
 }
 
-// hideReasons removes the reasons why servers are unreachable, which can name folders and certificates.
+// hideReasons removes the reasons why servers are unreachable, which can name folders and certificates. A node that has
+// responded keeps the code of its reason. It may pass the probe of a gateway, which would otherwise blame the leader's
+// link and doubt the outage.
 func hideReasons(s *pb.ClusterStatus) {
 	for _, n := range s.GetNodes() {
-		takesNoCopies := n.GetSilence() == pb.Link_NO_COPIES
+		code := n.GetSilence()
 		hideReasonsOf(n)
-		// Such a node passes the probe of a gateway, which would blame the leader's link and doubt the outage.
-		if takesNoCopies {
-			n.Silence, n.WhySilent = pb.Link_NO_COPIES, advice.SilenceNoCopies+"an operator's `ashlar doctor` says why"
+		if !advice.IsUnanswered(code) {
+			n.Silence, n.WhySilent = code, "it takes no copies; an operator's `ashlar doctor` says why"
 		}
 	}
 	for _, m := range s.GetMembers() {

@@ -92,15 +92,17 @@ func TestWhichGatewaysAreMissed(t *testing.T) {
 	}
 }
 
-func TestOnlyOperatorsSeeCodesAndLinks(t *testing.T) {
-	n := &pb.BlockNode{Silence: pb.Link_NO_DISK, BadLinks: []*pb.Link{{Node: 2}}}
-	hideReasons(&pb.ClusterStatus{Nodes: []*pb.BlockNode{n}})
-	if n.SizeVT() > 0 {
-		t.Errorf("clients get %v", n)
-	}
-	n = &pb.BlockNode{Silence: pb.Link_NO_COPIES, WhySilent: "/srv/folder"}
-	hideReasons(&pb.ClusterStatus{Nodes: []*pb.BlockNode{n}})
-	if n.GetSilence() != pb.Link_NO_COPIES || strings.Contains(n.GetWhySilent(), "/srv") {
-		t.Errorf("of a node that takes no copies, clients get %v", n)
+func TestClientsLearnOnlyWhetherANodeHasResponded(t *testing.T) {
+	for code, want := range map[pb.Link_Reason]pb.Link_Reason{
+		pb.Link_NONE: pb.Link_NONE, pb.Link_TIMEOUT: pb.Link_NONE, pb.Link_UNRESOLVED: pb.Link_NONE,
+		pb.Link_NO_COPIES: pb.Link_NO_COPIES, pb.Link_NO_DISK: pb.Link_NO_DISK,
+		pb.Link_REJECTED: pb.Link_REJECTED, pb.Link_REPLACED: pb.Link_REPLACED,
+	} {
+		n := &pb.BlockNode{Silence: code, WhySilent: "/srv/a", WhySlow: "/srv/b", BadLinks: []*pb.Link{{Node: 2}}}
+		hideReasons(&pb.ClusterStatus{Nodes: []*pb.BlockNode{n}})
+		tooMuch := strings.Contains(n.String(), "/srv") || len(n.GetBadLinks()) > 0 || want == pb.Link_NONE && n.SizeVT() > 0
+		if n.GetSilence() != want || tooMuch {
+			t.Errorf("for the reason %v, clients get %v", code, n)
+		}
 	}
 }

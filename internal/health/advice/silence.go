@@ -120,7 +120,7 @@ func parseSilence(why string) pb.Link_Reason {
 }
 
 // IsUnanswered reports whether the reason means that no response arrived. It is also true for an unknown reason, because
-// the leader tells only operators.
+// the leader tells the reasons of that kind only to operators.
 func IsUnanswered(reason pb.Link_Reason) bool {
 	switch reason {
 	case pb.Link_LATE, pb.Link_REJECTED, pb.Link_REPLACED, pb.Link_NO_DISK, pb.Link_NO_COPIES:

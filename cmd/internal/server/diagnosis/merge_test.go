@@ -51,6 +51,21 @@ func leaderCallsNoNode(f *Facts) {
 	}
 }
 
+func TestNodesThatRespondToTheLeaderDoNotBlameItsLink(t *testing.T) {
+	for _, code := range []pb.Link_Reason{pb.Link_NO_COPIES, pb.Link_REJECTED, pb.Link_REPLACED} {
+		respond := func(f *Facts) {
+			for _, n := range f.Status.Nodes {
+				n.Silence = code
+			}
+		}
+		found := merge(with(site(3, 1), leaderCallsNoNode, respond, atRisk, transfers("", "", "")))
+		isOutage := func(f *pb.Finding) bool { return f.Severity == pb.Finding_CRITICAL }
+		if !slices.ContainsFunc(found, isOutage) || slices.ContainsFunc(found, advice.LinkBlocked.Is) {
+			t.Errorf("for the reason %v, the findings are %v", code, found)
+		}
+	}
+}
+
 func TestOneCauseHasOneFinding(t *testing.T) {
 	nodeThreeIsSilent := func(f *Facts) { f.Status.Nodes[2].Reachable = false }
 	for name, c := range map[string]struct {
