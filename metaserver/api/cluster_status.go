@@ -47,14 +47,14 @@ func (a *API) status(ctx context.Context, q *pb.ClusterStatusRequest) (*pb.Clust
 }
 
 // hideReasons removes the reasons why servers are unreachable, which can name folders and certificates. A node that has
-// responded keeps the code of its reason. It may pass the probe of a gateway, which would otherwise blame the leader's
-// link and doubt the outage.
+// responded keeps the code of its reason. Doctor would otherwise take it for a node that gets no connections from the
+// leader, and advise opening a firewall.
 func hideReasons(s *pb.ClusterStatus) {
 	for _, n := range s.GetNodes() {
 		code := n.GetSilence()
 		hideReasonsOf(n)
 		if !advice.IsUnanswered(code) {
-			n.Silence, n.WhySilent = code, "it takes no copies; an operator's `ashlar doctor` says why"
+			n.Silence, n.WhySilent = code, "it cannot be used; an operator's `ashlar doctor` says why"
 		}
 	}
 	for _, m := range s.GetMembers() {

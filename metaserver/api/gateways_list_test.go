@@ -96,7 +96,7 @@ func TestClientsLearnOnlyWhetherANodeHasResponded(t *testing.T) {
 	for code, want := range map[pb.Link_Reason]pb.Link_Reason{
 		pb.Link_NONE: pb.Link_NONE, pb.Link_TIMEOUT: pb.Link_NONE, pb.Link_UNRESOLVED: pb.Link_NONE,
 		pb.Link_NO_COPIES: pb.Link_NO_COPIES, pb.Link_NO_DISK: pb.Link_NO_DISK,
-		pb.Link_REJECTED: pb.Link_REJECTED, pb.Link_REPLACED: pb.Link_REPLACED,
+		pb.Link_REJECTED: pb.Link_REJECTED, pb.Link_REPLACED: pb.Link_REPLACED, pb.Link_LATE: pb.Link_LATE,
 	} {
 		n := &pb.BlockNode{Silence: code, WhySilent: "/srv/a", WhySlow: "/srv/b", BadLinks: []*pb.Link{{Node: 2}}}
 		hideReasons(&pb.ClusterStatus{Nodes: []*pb.BlockNode{n}})

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -132,6 +133,17 @@ func borrowFindings(reports []monitor.Report) ([]*pb.Finding, error) {
 		found = append(found, advice.NoLeader.New("", "the metaservers have no leader", next))
 	case slices.ContainsFunc(reports, func(r monitor.Report) bool { return r.Machine.Role == diagnosis.Gateway }):
 		found = append(found, listOutages(facts.Status)...)
+	}
+	for _, r := range reports {
+		_, n := diagnosis.Facts{Machine: r.Machine, Status: facts.Status}.FindOwnServer()
+		// If the leader gets no response at all, the diagnosis of this machine finds the cause.
+		if advice.IsUnanswered(advice.SilenceOf(n)) || n.GetReachable() {
+			continue
+		}
+		f := advice.BlockserverSilent.New(fmt.Sprint("node ", n.GetNode()), "the leader cannot use the blockserver at "+n.GetAddress(), next)
+		if !slices.ContainsFunc(found, func(other *pb.Finding) bool { return advice.KeyOf(other) == advice.KeyOf(f) }) {
+			found = append(found, f)
+		}
 	}
 	return found, nil
 }

@@ -1,7 +1,10 @@
 package doctor
 
 import (
+	"slices"
 	"testing"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/server/diagnosis"
@@ -34,6 +37,25 @@ func TestAnEndedTrialDoesNotConcernAClusterThatResponds(t *testing.T) {
 		c := Checkup{App: &app.App{}}
 		if got := c.concernsRole(monitor.Report{Machine: m}, cluster, status); got != one.concerns {
 			t.Errorf("a gateway that %s concerns the cluster: %t", one.name, got)
+		}
+	}
+}
+
+func TestABlockserverThatTheLeaderCannotUseIsNotWell(t *testing.T) {
+	for reason, isReported := range map[pb.Link_Reason]bool{
+		pb.Link_NONE: false, pb.Link_NO_COPIES: true, pb.Link_REJECTED: true, pb.Link_REPLACED: true, pb.Link_LATE: true,
+	} {
+		status, err := proto.Marshal(&pb.ClusterStatus{
+			Members: []*pb.MetaMember{{Id: "one", Leader: true}},
+			Nodes:   []*pb.BlockNode{{Node: 1, Reachable: !isReported, Silence: reason}, {Node: 2, Silence: pb.Link_REJECTED}},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		m := diagnosis.Machine{Process: diagnosis.Process{Role: diagnosis.Blockserver}, Disks: []diagnosis.Disk{{Node: 1}}}
+		found, err := borrowFindings([]monitor.Report{{Machine: m, Status: status, IsCurrent: true}})
+		if err != nil || slices.ContainsFunc(found, advice.BlockserverSilent.Is) != isReported {
+			t.Errorf("for the reason %v, the findings are %v, and the error is %v", reason, found, err)
 		}
 	}
 }
