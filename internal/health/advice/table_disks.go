@@ -9,7 +9,7 @@ var (
 	})
 	BlockserverSilent = define(Kind{
 		code: "blockserver-silent", severity: warning, topic: topicDisks, page: "recover/disk.md",
-		cause:  "A blockserver does not respond: it is stopped, or its network link or its disk has failed.",
+		cause:  "The leader cannot use a blockserver: it is stopped, it refuses the leader, or its network link or its disk has failed.",
 		remedy: "Remove the cause that the finding names. `ashlar doctor` suggests replacing the disk only if all data can be read without it.",
 	})
 	DiskFailed = define(Kind{

@@ -136,8 +136,9 @@ func borrowFindings(reports []monitor.Report) ([]*pb.Finding, error) {
 	}
 	for _, r := range reports {
 		_, n := diagnosis.Facts{Machine: r.Machine, Status: facts.Status}.FindOwnServer()
-		// If the leader gets no response at all, the diagnosis of this machine finds the cause.
-		if advice.IsUnanswered(advice.SilenceOf(n)) || n.GetReachable() {
+		isSameCluster := string(facts.Status.GetCluster()) == string(r.Machine.Cluster[:])
+		// A node from which the leader gets no response is left to the diagnosis of this machine.
+		if !isSameCluster || n.GetReachable() || advice.IsUnanswered(advice.SilenceOf(n)) {
 			continue
 		}
 		f := advice.BlockserverSilent.New(fmt.Sprint("node ", n.GetNode()), "the leader cannot use the blockserver at "+n.GetAddress(), next)

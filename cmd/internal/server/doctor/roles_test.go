@@ -42,18 +42,22 @@ func TestAnEndedTrialDoesNotConcernAClusterThatResponds(t *testing.T) {
 }
 
 func TestABlockserverThatTheLeaderCannotUseIsNotWell(t *testing.T) {
+	cluster := protocol.ID{1}
 	for reason, isReported := range map[pb.Link_Reason]bool{
 		pb.Link_NONE: false, pb.Link_NO_COPIES: true, pb.Link_REJECTED: true, pb.Link_REPLACED: true, pb.Link_LATE: true,
 	} {
 		status, err := proto.Marshal(&pb.ClusterStatus{
+			Cluster: cluster[:],
 			Members: []*pb.MetaMember{{Id: "one", Leader: true}},
 			Nodes:   []*pb.BlockNode{{Node: 1, Reachable: !isReported, Silence: reason}, {Node: 2, Silence: pb.Link_REJECTED}},
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		m := diagnosis.Machine{Process: diagnosis.Process{Role: diagnosis.Blockserver}, Disks: []diagnosis.Disk{{Node: 1}}}
-		found, err := borrowFindings([]monitor.Report{{Machine: m, Status: status, IsCurrent: true}})
+		role := diagnosis.Process{Role: diagnosis.Blockserver}
+		own := diagnosis.Machine{Process: role, Cluster: cluster, Disks: []diagnosis.Disk{{Node: 1}}}
+		foreign := diagnosis.Machine{Process: role, Cluster: protocol.ID{2}, Disks: []diagnosis.Disk{{Node: 2}}}
+		found, err := borrowFindings([]monitor.Report{{Machine: own, Status: status, IsCurrent: true}, {Machine: foreign}})
 		if err != nil || slices.ContainsFunc(found, advice.BlockserverSilent.Is) != isReported {
 			t.Errorf("for the reason %v, the findings are %v, and the error is %v", reason, found, err)
 		}
