@@ -3,6 +3,7 @@ package backup_test
 import (
 	"context"
 	"fmt"
+	"path"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -34,8 +35,8 @@ func newGroup(t *testing.T) *group {
 	g := &group{site: &site{t: t, dir: t.TempDir()}}
 	const free, every = "127.0.0.1:0", 1000 * time.Hour
 	shared := replica.InOneProcess()
-	// A test's objects fit into one memtable. Several flushes would start a compaction, which might replace the files
-	// with their contents just after a backup has stored them.
+	// With this cache, Pebble does not flush a test's objects by itself. Several flushes would start a compaction, which
+	// might replace the files with their contents just after a backup has stored them.
 	shared.CacheBytes = 64 << 20
 	var endpoints []string
 	for i := range g.configs {
@@ -126,7 +127,8 @@ func TestAnElectionStoresNoTableAgain(t *testing.T) {
 		// Pebble may compact the one small file that has the other rows, at any time.
 		now := g.listCurrentTables()
 		added := slices.DeleteFunc(slices.Clone(now), func(name string) bool { return slices.Contains(want, name) })
-		if len(added) > 1 || len(now) < 3 {
+		isStoredAgain := func(name string) bool { return len(added) > 0 && path.Dir(name) == path.Dir(added[0]) }
+		if len(added) > 1 || len(now) < 3 || slices.ContainsFunc(want, isStoredAgain) {
 			t.Fatalf("%s, the backup has the tables %q instead of %q", when, now, want)
 		}
 	}

@@ -135,10 +135,9 @@ func borrowFindings(reports []monitor.Report) ([]*pb.Finding, error) {
 		found = append(found, listOutages(facts.Status)...)
 	}
 	for _, r := range reports {
-		_, n := diagnosis.Facts{Machine: r.Machine, Status: facts.Status}.FindOwnServer()
-		isSameCluster := string(facts.Status.GetCluster()) == string(r.Machine.Cluster[:])
+		_, n := r.Facts().FindOwnServer()
 		// A node from which the leader gets no response is left to the diagnosis of this machine.
-		if !isSameCluster || n.GetReachable() || advice.IsUnanswered(advice.SilenceOf(n)) {
+		if n.GetReachable() || advice.IsUnanswered(advice.SilenceOf(n)) {
 			continue
 		}
 		f := advice.BlockserverSilent.New(fmt.Sprint("node ", n.GetNode()), "the leader cannot use the blockserver at "+n.GetAddress(), next)

@@ -42,22 +42,23 @@ func TestAnEndedTrialDoesNotConcernAClusterThatResponds(t *testing.T) {
 }
 
 func TestABlockserverThatTheLeaderCannotUseIsNotWell(t *testing.T) {
-	cluster := protocol.ID{1}
-	for reason, isReported := range map[pb.Link_Reason]bool{
-		pb.Link_NONE: false, pb.Link_NO_COPIES: true, pb.Link_REJECTED: true, pb.Link_REPLACED: true, pb.Link_LATE: true,
-	} {
+	// Each report is of node 1 of another cluster, whose node 2 is on another machine.
+	report := func(cluster protocol.ID, reason pb.Link_Reason) monitor.Report {
 		status, err := proto.Marshal(&pb.ClusterStatus{
 			Cluster: cluster[:],
 			Members: []*pb.MetaMember{{Id: "one", Leader: true}},
-			Nodes:   []*pb.BlockNode{{Node: 1, Reachable: !isReported, Silence: reason}, {Node: 2, Silence: pb.Link_REJECTED}},
+			Nodes:   []*pb.BlockNode{{Node: 1, Reachable: reason == pb.Link_NONE, Silence: reason}, {Node: 2, Silence: pb.Link_REJECTED}},
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		role := diagnosis.Process{Role: diagnosis.Blockserver}
-		own := diagnosis.Machine{Process: role, Cluster: cluster, Disks: []diagnosis.Disk{{Node: 1}}}
-		foreign := diagnosis.Machine{Process: role, Cluster: protocol.ID{2}, Disks: []diagnosis.Disk{{Node: 2}}}
-		found, err := borrowFindings([]monitor.Report{{Machine: own, Status: status, IsCurrent: true}, {Machine: foreign}})
+		m := diagnosis.Machine{Process: diagnosis.Process{Role: diagnosis.Blockserver}, Cluster: cluster, Disks: []diagnosis.Disk{{Node: 1}}}
+		return monitor.Report{Machine: m, Status: status, IsCurrent: true}
+	}
+	for reason, isReported := range map[pb.Link_Reason]bool{
+		pb.Link_NONE: false, pb.Link_NO_COPIES: true, pb.Link_REJECTED: true, pb.Link_REPLACED: true, pb.Link_LATE: true,
+	} {
+		found, err := borrowFindings([]monitor.Report{report(protocol.ID{1}, pb.Link_NONE), report(protocol.ID{2}, reason)})
 		if err != nil || slices.ContainsFunc(found, advice.BlockserverSilent.Is) != isReported {
 			t.Errorf("for the reason %v, the findings are %v, and the error is %v", reason, found, err)
 		}
