@@ -21,9 +21,10 @@ const largeScale = 10
 // noise is the cost below which a job counts as free. An inventory or a compaction that runs beside a job costs as much.
 var noise = cost{read: 2e6, written: 2e6, cpu: 250 * time.Millisecond}
 
-// mostTries bounds how often a job is measured. Unrelated work only adds to a cost, so the least of the tries counts,
-// for each server by itself. Every second start merges Pebble's newest rows into a level of at most 64 MiB, and
-// metaservers that have started a different number of times take turns at that.
+// mostTries bounds how often a job is measured. Unrelated work only adds to a cost, so the least of the tries counts.
+// In the larger store, it counts for each server by itself: every second start merges Pebble's newest rows into a level
+// of at most 64 MiB, and metaservers that have started a different number of times take turns at that. The smaller
+// store sets the limit, so whole tries count there. Otherwise a change of its leader would remove the leader's work.
 const mostTries = 3
 
 func TestCosts(t *testing.T) {
@@ -68,17 +69,31 @@ func runBoth(t *testing.T, steps ...func()) {
 func compare(t *testing.T, j job, measure func() (small, large serverCosts)) {
 	begun := time.Now()
 	ofSmall, ofLarge := measure()
-	tries := 1
-	for ; tries < mostTries && !j.allows(ofSmall.sum(), ofLarge.sum()); tries++ {
+	small, tries := ofSmall.sum(), 1
+	for ; tries < mostTries && !j.allows(small, ofLarge.sum()); tries++ {
 		smallAgain, largeAgain := measure()
 		t.Logf("%s was measured again; the larger store's servers had %v, and now %v", j.name, ofLarge, largeAgain)
-		ofSmall.keepLeast(smallAgain)
+		small = leastOf(small, smallAgain.sum())
 		ofLarge.keepLeast(largeAgain)
 	}
-	small, large := ofSmall.sum(), ofLarge.sum()
+	large := ofLarge.sum()
 	t.Logf("%-31s %v | %v | %d in %.0f s", j.name, small, large, tries, time.Since(begun).Seconds())
 	if !j.allows(small, large) {
 		t.Errorf("%s costs too much in the larger store; the limit is %v", j.name, j.findLimit(small))
+	}
+}
+
+func TestAnotherLeaderDoesNotLowerTheLimit(t *testing.T) {
+	leader, follower, merging := cost{read: 10e6}, cost{}, cost{read: 30e6}
+	try := 0
+	compare(t, job{name: "a backup"}, func() (small, large serverCosts) {
+		if try++; try == 1 {
+			return serverCosts{leader, follower}, serverCosts{merging, follower}
+		}
+		return serverCosts{follower, leader}, serverCosts{leader, follower}
+	})
+	if try != 2 {
+		t.Errorf("the job was measured %d times, not twice", try)
 	}
 }
 
