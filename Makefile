@@ -103,27 +103,21 @@ $(BIN)/site-tools/installed: deploy/site/requirements.txt
 demo: ## the main job end to end: a cluster, real files in, the same files out
 	$(QUICK) $(GO) run ./cmd/ashlar demo
 
+# Many tests wait for timers, so more packages run at once than a small machine has cores.
 test: ## the quick tier of the tests
-	$(QUICK) $(GO) test -vet=off ./...
+	$(QUICK) $(GO) test -vet=off -p 4 ./...
 
 ci: ## what every change must pass
 	.ci/run
 
-full: ## what must pass before an issue is resolved: the full tier with fixed seeds, mutants, the race detector
+full: ## what must pass before an issue is resolved: a sample of the full tier, mutants, the race detector
 	.ci/full
 
-search: ## look for new failures for MINUTES (10): fresh seeds, fuzzing, the race detector
+search: ## look for new failures for MINUTES (10): the whole full tier, fresh seeds, fuzzing, the race detector
 	.ci/search $(MINUTES)
 
 release-check: ## what must pass before figures in the docs are renewed; takes hours (root, TLA2TOOLS)
-	$(MAKE) spec
-	clients=$$(.ci/tools full) && ASHLAR_S3_CLIENTS=$$clients $(MAKE) long sim scale codes sign-in
-	$(RELEASE) -run 'TestRoundTrips|TestSyncsInARow|TestStreamFillsALongLink' ./integration
-	$(MAKE) powercut CUTS=20
-	$(MAKE) partial links stops operator slips kubernetes
-	$(MAKE) soak many
-	$(MAKE) campaign
-	$(MAKE) campaign RUNS=40 CODES=true KEEP=$(KEEP)-codes
+	.ci/figures
 
 long: ## the random tests of the state at their full length
 	$(RELEASE) -timeout 0 ./metaserver/state

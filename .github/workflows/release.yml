@@ -22,8 +22,38 @@ jobs:
       contents: read
     uses: ./.github/workflows/check.yml
 
-  build:
+  round:
     needs: check
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: read
+    # A cache is found only with the image, the folders and the compression of search.yml, which saves it.
+    container:
+      image: golang:1.27-bookworm
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - name: Install zstd
+        run: |
+          apt-get update -qq
+          apt-get install -y -qq --no-install-recommends zstd
+      - uses: actions/cache/restore@v6
+        with:
+          path: |
+            ~/.cache/ashlar-checks
+            ~/.cache/go-build/fuzz
+          key: search-
+          restore-keys: search-
+      - name: Check that the search has completed a round
+        run: |
+          git config --global --add safe.directory "$PWD"
+          ASHLAR_CHECKS_CACHE=~/.cache/ashlar-checks go run ./integration/checks round
+
+  build:
+    needs: [check, round]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     permissions:

@@ -9,7 +9,7 @@ on:
 permissions:
   contents: read
 
-# Two runs at once would start from the same position.
+# Two runs at once would begin the same jobs.
 concurrency:
   group: search
 

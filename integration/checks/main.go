@@ -1,80 +1,114 @@
-// Command checks does the work of the scripts in .ci that is too much for a shell. Run it in the top folder.
+// Command checks runs the jobs of the scripts in .ci, and keeps their results. Run it in the top folder, with
+// ASHLAR_CHECKS_CACHE naming the folder for what it keeps. docs/internals/checks.md describes the lists of jobs.
 //
-//	checks releases DIR           builds the released commands that tests run, if DIR lacks them
-//	checks test DIR PACKAGE...    runs the tests of the packages, and writes their logs and times to DIR
-//	checks races DIR              fails if the race detector has written a report to DIR's logs
-//	checks report DIR BUDGETS     prints the costliest packages in DIR's times, and compares all with their budgets
-//	checks budgets DIR            prints DIR's times as new budgets
+//	checks run [FLAG...] LIST...      runs the jobs that have no result for the present tree
+//	checks search [FLAG...] LIST...   runs the jobs that have not passed in this round, with fresh seeds
+//	checks round                      fails unless the search allows a release
+//	checks budgets LIST               prints the list with the costs of its results as budgets
+//	checks cover GATE ALL             prints the gate's share of what ALL covers, and the jobs that would add most
+//	checks releases DIR [COUNT]       builds the last COUNT released commands that tests run, if DIR lacks them
+//
+// A result is stored under a hash of its job's inputs. The sources of a test are known from its imports. The pages,
+// variables and programs that it uses are known from the log that Go writes for its own cache of tests. A failure is
+// stored as a pass is, so no job runs twice with the same inputs.
 //
 // A scenario waits for its servers most of the time, and needs a core or two in between. So no fixed -parallel of
-// `go test` fits: a low one leaves the CPU idle, and a high one makes timeouts expire. `checks test` gives each scenario
-// a process, and starts the next one when the CPU has idle time. That also measures what each scenario costs.
+// `go test` fits: a low one leaves the CPU idle, and a high one makes timeouts expire. Each job gets a process, and the
+// next one starts when the CPU has idle time. That also measures what each job costs.
 package main
 
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
+	"os/signal"
 	"path/filepath"
-	"strings"
+	"regexp"
+	"strconv"
+	"syscall"
+	"time"
 
 	"github.com/ashlar/ashlar/integration/cluster"
+)
+
+const (
+	cacheVariable = "ASHLAR_CHECKS_CACHE"
+	// unfinishedCode is the exit code of a run that has no failure, and jobs left.
+	unfinishedCode = 3
 )
 
 var errUsage = errors.New("wrong arguments; see `go doc ./integration/checks`")
 
 func main() {
-	if err := run(os.Args[1:]); err != nil {
-		fmt.Fprintln(os.Stderr, "checks:", err)
-		os.Exit(1)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := obey(ctx, os.Args[1:])
+	stop()
+	if err == nil {
+		return
 	}
+	fmt.Fprintln(os.Stderr, "checks:", err)
+	if errors.Is(err, errUnfinished) {
+		os.Exit(unfinishedCode)
+	}
+	os.Exit(1)
 }
 
-func run(args []string) error {
-	if len(args) < 2 {
+func obey(ctx context.Context, args []string) error {
+	if len(args) == 0 {
 		return errUsage
 	}
-	dir, err := filepath.Abs(args[1])
-	if err != nil {
+	verb, flags := args[0], flag.NewFlagSet(args[0], flag.ContinueOnError)
+	r := &runner{out: os.Stdout, cache: os.Getenv(cacheVariable), sampleLoad: new(cpuMeter).sampleLoad}
+	flags.StringVar(&r.logs, "logs", "bin/checks/logs", "the `folder` for the logs of the jobs")
+	flags.Func("minutes", "begin no job after this `number` of minutes", func(text string) error {
+		minutes, err := strconv.ParseUint(text, 10, 16)
+		r.end = time.Now().Add(time.Duration(minutes) * time.Minute)
+		return err
+	})
+	flags.Func("only", "run only the jobs whose line matches this regular `expression`", func(text string) (err error) {
+		r.only, err = regexp.Compile(text)
+		return err
+	})
+	if err := flags.Parse(args[1:]); err != nil {
 		return err
 	}
-	switch verb, rest := args[0], args[2:]; {
-	case verb == "releases":
-		return buildReleases(dir)
-	case verb == "test" && len(rest) > 0:
-		return runTests(os.Stdout, dir, rest)
-	case verb == "report" && len(rest) == 1:
-		return printReport(os.Stdout, dir, rest[0])
-	case verb == "races":
-		return checkRaces(dir)
-	case verb == "budgets":
-		return printBudgets(os.Stdout, dir)
+	if r.cache == "" {
+		return fmt.Errorf("%s must name a folder; the scripts in .ci set it", cacheVariable)
+	}
+	switch args = flags.Args(); {
+	case verb == "run" && len(args) > 0:
+		return r.runGate(ctx, args)
+	case verb == "search" && len(args) > 0:
+		return r.search(ctx, args)
+	case verb == "round" && len(args) == 0:
+		return checkRound(r.cache)
+	case verb == "budgets" && len(args) == 1:
+		return r.printBudgets(args[0])
+	case verb == "cover" && len(args) == 2:
+		return r.cover(ctx, args[0], args[1])
+	case verb == "releases" && len(args) == 1:
+		return buildReleases(ctx, args[0], len(cluster.RunReleases))
+	case verb == "releases" && len(args) == 2:
+		count, err := strconv.Atoi(args[1])
+		if err != nil {
+			return err
+		}
+		return buildReleases(ctx, args[0], count)
 	}
 	return errUsage
 }
 
-func buildReleases(dir string) error {
-	for _, release := range cluster.RunReleases {
+func buildReleases(ctx context.Context, dir string, count int) error {
+	for _, release := range cluster.RunReleases[max(0, len(cluster.RunReleases)-count):] {
 		if _, err := os.Stat(filepath.Join(dir, release)); err == nil {
 			continue
 		}
 		fmt.Printf("building the release %s into %s\n", release, dir)
-		if _, err := cluster.CompileReleased(context.Background(), release, dir); err != nil {
+		if _, err := cluster.CompileReleased(ctx, release, dir); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// readLines leaves out comments and empty lines.
-func readLines(file string) (lines []string, err error) {
-	text, err := os.ReadFile(file)
-	for line := range strings.Lines(string(text)) {
-		line, _, _ = strings.Cut(line, "#")
-		if line = strings.TrimSpace(line); line != "" {
-			lines = append(lines, line)
-		}
-	}
-	return lines, err
 }

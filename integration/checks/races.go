@@ -17,17 +17,19 @@ var racingAccess = regexp.MustCompile(`(?m)^[A-Z][a-z ]+ at 0x.*\n.*\n +(\S+)`)
 // same text, while updateLastAppended reads that id without the lock. Another version must be judged again.
 var harmlessRace = []string{"github.com/hashicorp/raft@v1.7.3/raft.go:624", "github.com/hashicorp/raft@v1.7.3/replication.go:660"}
 
+// raceReports is how the names of the race detector's files begin.
+const raceReports = "data-race"
+
 func checkRaces(dir string) (races error) {
-	logs := filepath.Join(dir, "logs")
-	files, err := os.ReadDir(logs)
+	files, err := os.ReadDir(dir)
 	if err != nil {
 		return err
 	}
 	for _, file := range files {
-		if !strings.HasPrefix(file.Name(), "data-race.") {
+		if !strings.HasPrefix(file.Name(), raceReports) {
 			continue
 		}
-		text, err := os.ReadFile(filepath.Join(logs, file.Name()))
+		text, err := os.ReadFile(filepath.Join(dir, file.Name()))
 		if err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -23,6 +24,8 @@ type scheduler struct {
 	cores int
 	// sampleLoad returns the share of the CPU that was busy since the last call.
 	sampleLoad func() float64
+	// mayBegin is false from the moment at which the run ends.
+	mayBegin func() bool
 
 	running, runningBursts int
 	// runningLarge has the packages of the large jobs that run.
@@ -38,15 +41,38 @@ type jobEnd struct {
 // run calls do for each job, in order as far as it can, and returns when all calls have returned.
 func (s *scheduler) run(jobs []job, do func(job)) {
 	var waiting []job
+	patient := make(chan job, len(jobs))
 	for _, j := range jobs {
-		if j.runsAlone() {
-			do(j)
-		} else {
+		switch {
+		case j.isIn(hasNoTimeouts):
+			patient <- j
+		case !j.runsAlone():
 			waiting = append(waiting, j)
+		case s.mayBegin():
+			do(j)
 		}
 	}
+	close(patient)
+	var lanes sync.WaitGroup
+	defer lanes.Wait()
+	for range s.cores {
+		lanes.Go(func() {
+			for j := range patient {
+				if s.mayBegin() {
+					do(j)
+				}
+			}
+		})
+	}
+	s.runSideBySide(waiting, do)
+}
+
+func (s *scheduler) runSideBySide(waiting []job, do func(job)) {
 	ends, ticks := make(chan jobEnd), time.Tick(samplePeriod)
 	for len(waiting) > 0 || s.running > 0 {
+		if !s.mayBegin() {
+			waiting = nil
+		}
 		if next := s.chooseNext(waiting); next >= 0 {
 			j := waiting[next]
 			waiting = slices.Delete(waiting, next, next+1)

@@ -85,8 +85,8 @@ func commandInNamespaces(as string) *exec.Cmd {
 	return cmd
 }
 
-// runInside runs this program in the namespaces and returns its exit code. It passes
-// signals on, so that a timeout prints the stacks of the tests.
+// runInside runs this program in the namespaces and returns its exit code, which for a signal is that of a shell.
+// It passes signals on, so that a timeout prints the stacks of the tests.
 func runInside(as string) int {
 	// The kernel sends the death signal when the starting thread ends, not the process.
 	runtime.LockOSThread()
@@ -108,7 +108,7 @@ func runInside(as string) int {
 		return code
 	}
 	fmt.Fprintln(os.Stderr, "machines:", err)
-	return 1
+	return 128 + int(cmd.ProcessState.Sys().(syscall.WaitStatus).Signal())
 }
 
 // prepareNamespaces makes mounts and the machines' names private, and turns on loopback.
