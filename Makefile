@@ -202,11 +202,12 @@ spec: ## model-check the TLA+ specification (needs Java, and TLA2TOOLS=path of t
 # Without a limit of its own, minimizing one new input takes a minute, or half of a FUZZTIME that counts runs.
 fuzz: ## every fuzz target of the folders FUZZED (all) for FUZZTIME (10s) each
 	@set -e; cache=$$($(GO) env GOCACHE)/fuzz/$(MODULE); for dir in $(FUZZED); do \
-		$(GO) test -c -vet=off -ldflags=-w -fuzz . -o $(BIN)/fuzz.test ./$$dir; \
+		binary=$(BIN)/fuzz/$$dir.test; $(GO) test -c -vet=off -ldflags=-w -fuzz . -o $$binary ./$$dir; \
 		for target in $$(grep -ho '^func Fuzz[A-Za-z0-9_]*' $$dir/*_test.go | cut -d' ' -f2); do \
 			echo "$$dir $$target"; \
-			(cd $$dir && $(BIN)/fuzz.test -test.run '^$$' -test.fuzz "^$$target\$$" -test.fuzztime $(FUZZTIME) -test.fuzzminimizetime 100x -test.fuzzcachedir $$cache/$$dir); \
+			(cd $$dir && $$binary -test.run '^$$' -test.fuzz "^$$target\$$" -test.fuzztime $(FUZZTIME) -test.fuzzminimizetime 100x -test.fuzzcachedir $$cache/$$dir); \
 		done; \
+		rm $$binary; \
 	done
 
 bench: build ## measure six processes on loopback, and the machine in the same run

@@ -1,6 +1,7 @@
 // Package chance gives a test its random numbers. The tiers quick and ci have fixed seeds, so that everybody gets the
 // same result, and higher tiers draw new ones. The variable ASHLAR_SEED overrides both, so that a failure can be repeated.
-// ASHLAR_SEED=fixed gives every tier the fixed seeds, as .ci/full does.
+// ASHLAR_SEED=fixed gives every tier the fixed seeds, as .ci/full does. A number after that word gives other ones, which are
+// the same in each run: .ci/search keeps them for a round.
 package chance
 
 import (
@@ -9,6 +10,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 
@@ -47,7 +49,8 @@ func choose(name string) uint64 {
 	if seed, err := strconv.ParseUint(os.Getenv("ASHLAR_SEED"), 10, 64); err == nil {
 		return seed
 	}
-	if tier.Includes(tier.Full) && os.Getenv("ASHLAR_SEED") != "fixed" {
+	variant, isFixed := strings.CutPrefix(os.Getenv("ASHLAR_SEED"), "fixed")
+	if tier.Includes(tier.Full) && !isFixed {
 		return rand.Uint64()
 	}
 	given.Lock()
@@ -56,5 +59,5 @@ func choose(name string) uint64 {
 		given.byName = map[string]uint64{}
 	}
 	given.byName[name]++
-	return uint64(crc32.ChecksumIEEE([]byte(name))) + given.byName[name]
+	return uint64(crc32.ChecksumIEEE([]byte(name+variant))) + given.byName[name]
 }

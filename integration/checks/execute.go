@@ -50,10 +50,11 @@ func isOurVariable(name string) bool {
 // execution is one run of a job.
 type execution struct {
 	job
-	*programs
+	// binary has the tests, and command is the path of ashlar if they run it.
+	binary, command string
 	// log is the file for what the job prints, and scratch a folder for what else it writes.
 	log, scratch string
-	// seed replaces the word SEED in flags. If it is empty, the job has its fixed seeds.
+	// seed replaces the word SEED in flags, and changes what the tests draw. It is empty outside the search.
 	seed string
 	// hits is the file that records coverage, or empty.
 	hits string
@@ -72,14 +73,15 @@ func (e execution) listArguments() []string {
 		args = []string{"nice", "-n", "19"}
 	}
 	if e.pkg == makeTarget {
-		return slices.Concat(args, []string{"make", e.test}, slices.DeleteFunc(slices.Clone(e.words), func(w string) bool { return !isVariable(w) }))
+		args = append(args, "make", e.test)
+	} else {
+		args = append(args, e.binary, "-test.v", "-test.paniconexit0", "-test.timeout="+jobTimeout.String(), "-test.testlogfile="+e.testLog())
 	}
-	args = append(args, e.tests[e.testVariant()][e.pkg], "-test.v", "-test.paniconexit0", "-test.timeout="+jobTimeout.String(), "-test.testlogfile="+e.testLog())
-	if e.test != allTests {
+	if e.pkg != makeTarget && e.test != allTests {
 		args = append(args, "-test.run="+e.runPattern())
 	}
 	for _, word := range e.words {
-		if isFlag(word) {
+		if isFlag(word) || (e.pkg == makeTarget && isVariable(word)) {
 			args = append(args, os.ExpandEnv(strings.ReplaceAll(word, "=SEED", "="+e.seed)))
 		}
 	}
@@ -91,10 +93,8 @@ func (e execution) listVariables(inherited []string) []string {
 		name, _, _ := strings.Cut(variable, "=")
 		return isOurVariable(name)
 	})
-	env = append(env, tier.Variable+"="+e.tier())
-	if e.seed == "" {
-		env = append(env, "ASHLAR_SEED=fixed")
-	}
+	// A file from rapid would change the job's inputs, and its seed repeats the failure too.
+	env = append(env, tier.Variable+"="+e.tier(), "ASHLAR_SEED=fixed"+e.seed, "RAPID_NOFAILFILE=true")
 	if e.hits != "" {
 		env = append(env, coverage.Variable+"="+e.hits)
 	}
@@ -104,7 +104,7 @@ func (e execution) listVariables(inherited []string) []string {
 		}
 		return env
 	}
-	env = append(env, "ASHLAR_TEST_BINARY="+e.commands[e.commandVariant()])
+	env = append(env, "ASHLAR_TEST_BINARY="+e.command)
 	if e.has(racedServers) {
 		// Tests kill their servers, so no exit code tells of a race.
 		env = append(env, fmt.Sprintf("GORACE=%s log_path='%s'", os.Getenv("GORACE"), filepath.Join(e.scratch, raceReports)))
@@ -145,6 +145,11 @@ func (e execution) run(ctx context.Context, t *tree) (*result, []string, error) 
 	if err != nil {
 		return nil, nil, err
 	}
+	// The cause lies in the machine, where no input would show its mend.
+	if _, cause, lacks := strings.Cut(string(printed), machines.MissingNotice); lacks && e.runsScenarios() {
+		cause, _, _ = strings.Cut(cause, "\n")
+		return nil, nil, fmt.Errorf("scenarios cannot run:%s", cause)
+	}
 	r := &result{
 		Job: e.job.String(), Ended: time.Now(), Skips: findSkips(string(printed)),
 		CPU: (state.UserTime() + state.SystemTime()).Seconds(), Elapsed: time.Since(begun).Seconds(),
@@ -163,10 +168,6 @@ func (e execution) run(ctx context.Context, t *tree) (*result, []string, error) 
 
 // checkOutput finds the failures that leave the exit code at 0.
 func (e execution) checkOutput(printed string) error {
-	if _, cause, lacks := strings.Cut(printed, machines.MissingNotice); lacks && e.runsScenarios() {
-		cause, _, _ = strings.Cut(cause, "\n")
-		return fmt.Errorf("scenarios cannot run:%s", cause)
-	}
 	if e.pkg != makeTarget && e.test != allTests {
 		begunAtItsLevel := regexp.MustCompile(`(?m)^=== RUN   ` + strings.Repeat(`\S+/`, strings.Count(e.test, "/")))
 		if !begunAtItsLevel.MatchString(printed) {

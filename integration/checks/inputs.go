@@ -29,8 +29,10 @@ const (
 	// folderInput is all files below a folder.
 	folderInput = "folder"
 	// codeInput has no name. It is all files but the pages and the scripts and lists of the checks.
-	codeInput    = "code"
-	programInput = "program"
+	codeInput = "code"
+	// uncommittedInput is how the files below a path differ from Git's index and its last commit, which some tests read.
+	uncommittedInput = "uncommitted"
+	programInput     = "program"
 	// allProgramsInput has no name. It stands for what a shell may run.
 	allProgramsInput = "programs"
 	variableInput    = "variable"
@@ -49,7 +51,11 @@ var (
 	readByPrograms = []string{"folder deploy", "folder integration/testdata"}
 	// readByProgram has what some programs read besides.
 	readByProgram = map[string][]string{
-		"git": {"folder ."}, "make": {"folder .", allProgramsInput}, "go": {codeInput}, "sh": {allProgramsInput}, "bash": {allProgramsInput},
+		"git":  {"folder .", "uncommitted ."},
+		"make": {"folder .", "uncommitted .", allProgramsInput},
+		"go":   {codeInput},
+		"sh":   {allProgramsInput},
+		"bash": {allProgramsInput},
 	}
 	// ignoredVariables differ from one shell to the next, or count through the programs that they lead to.
 	ignoredVariables = []string{"PATH", "PWD", "CI", clientsVariable}
@@ -104,7 +110,9 @@ func (f *fingerprinter) compute(key string) string {
 	case folderInput:
 		return f.hashFiles(name, func(string) bool { return true })
 	case codeInput:
-		return f.hashFiles(".", func(file string) bool { return path.Ext(file) != ".md" && !isWithin(file, ".ci") })
+		return f.hashFiles(".", isCode)
+	case uncommittedInput:
+		return hashOf(slices.DeleteFunc(slices.Clone(f.uncommitted), func(entry string) bool { return name != "." && !isWithin(entry[3:], name) })...)
 	case programInput:
 		return hashPrograms(name)
 	case allProgramsInput:
@@ -122,8 +130,8 @@ func (f *fingerprinter) hashSources(pkgs []string) string {
 	for _, pkg := range pkgs {
 		for _, file := range f.listBelow(pkg) {
 			name := file[len(pkg)+1:]
-			isCode := path.Ext(name) == ".s" || (path.Ext(name) == ".go" && !strings.HasSuffix(name, "_test.go"))
-			if (isCode && !strings.Contains(name, "/")) || slices.Contains(f.packages[pkg].embedded, name) {
+			isSource := path.Ext(name) == ".s" || (path.Ext(name) == ".go" && !strings.HasSuffix(name, "_test.go"))
+			if (isSource && !strings.Contains(name, "/")) || slices.Contains(f.packages[pkg].embedded, name) {
 				parts = append(parts, file, f.files[file].hash)
 			}
 		}
@@ -149,7 +157,13 @@ func listProgramFolders() []string {
 // whose folder gets a new date when one is installed.
 func hashPrograms(pattern string) string {
 	var parts []string
+	// A folder may be in PATH twice.
+	isSeen := map[string]bool{}
 	for _, folder := range listProgramFolders() {
+		if isSeen[folder] {
+			continue
+		}
+		isSeen[folder] = true
 		files, _ := filepath.Glob(filepath.Join(folder, pattern))
 		if len(files) > 0 {
 			libraries, _ := filepath.Glob(filepath.Join(folder, "../lib/python*/site-packages"))
@@ -161,21 +175,12 @@ func hashPrograms(pattern string) string {
 			}
 		}
 	}
-	// A folder may be in PATH twice.
-	var distinct []string
-	isSeen := map[string]bool{}
-	for _, part := range parts {
-		if !isSeen[part] {
-			isSeen[part] = true
-			distinct = append(distinct, part)
-		}
-	}
-	return hashOf(distinct...)
+	return hashOf(parts...)
 }
 
 // listInputs returns the keys of all that a job has depended on. testLog is what the test has written to -test.testlogfile.
 func (t *tree) listInputs(j job, testLog string) []string {
-	keys := append(t.readTestLog(j, testLog), toolchainInput)
+	keys := append(t.readTestLog(j, testLog), toolchainInput, fileInput+" integration/checks/execute.go")
 	if j.pkg == makeTarget {
 		keys = append(keys, programInput+" make")
 	} else {
@@ -195,17 +200,24 @@ func (t *tree) listInputs(j job, testLog string) []string {
 			keys = slices.Concat(keys, readByPrograms, readByProgram[program])
 		}
 	}
-	if j.has(ignoresProduct) {
-		keys = slices.DeleteFunc(keys, isOfProduct)
-		keys = append(keys, fileInput+" Makefile", fileInput+" Dockerfile", folderInput+" deploy")
+	if j.has(racedServers) {
+		keys = append(keys, fileInput+" integration/checks/races.go")
 	}
 	slices.Sort(keys)
 	return slices.Compact(keys)
 }
 
-func isOfProduct(key string) bool {
-	kind, _, _ := strings.Cut(key, " ")
-	return kind == sourceInput || kind == testsInput || kind == codeInput || key == "folder ." || strings.HasSuffix(key, ".go")
+// withoutProduct returns the keys for a job with the option ignoresProduct.
+func withoutProduct(keys []string) []string {
+	keys = slices.DeleteFunc(keys, func(key string) bool {
+		kind, _, _ := strings.Cut(key, " ")
+		isAllFiles := key == "folder ." || kind == codeInput || kind == uncommittedInput
+		return isAllFiles || kind == sourceInput || kind == testsInput || strings.HasSuffix(key, ".go")
+	})
+	for _, packaging := range []string{"Makefile", "Dockerfile", "README.md", "deploy"} {
+		keys = append(keys, fileInput+" "+packaging, folderInput+" "+packaging, uncommittedInput+" "+packaging)
+	}
+	return keys
 }
 
 func (t *tree) usesCommand(j job) bool { return slices.Contains(t.listLinked(j.pkg), clusterPackage) }

@@ -42,7 +42,7 @@ const (
 var errUsage = errors.New("wrong arguments; see `go doc ./integration/checks`")
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	err := obey(ctx, os.Args[1:])
 	stop()
 	if err == nil {

@@ -20,14 +20,14 @@ type round struct {
 	// Commit is the one at which the round began.
 	Commit string
 	Seed   string
-	// Failures has the jobs whose last run in this round has failed.
-	Failures []string
 }
 
 // rounds is what the search remembers. Complete is nil until a round has ended.
 type rounds struct{ Current, Complete *round }
 
 func roundsFile(cache string) string { return filepath.Join(cache, "rounds.json") }
+
+func searchStore(cache string) store { return store(filepath.Join(cache, "search")) }
 
 func readRounds(cache string) (known rounds, err error) {
 	if err := readJSON(roundsFile(cache), &known); !errors.Is(err, fs.ErrNotExist) {
@@ -63,40 +63,15 @@ func (r *runner) search(ctx context.Context, lists []string) error {
 		return err
 	}
 	verdict := r.judge(outcomes)
-	if known.Current.Failures, err = r.listFailures(lists); err != nil {
-		return err
-	}
-	if verdict == nil && r.only == nil {
-		fmt.Fprintln(r.out, "a round is complete")
-		known = rounds{Complete: known.Current}
-	}
 	if errors.Is(verdict, errUnfinished) {
 		fmt.Fprintln(r.out, verdict)
-		verdict = nil
+		return nil
 	}
-	return errors.Join(verdict, writeJSON(roundsFile(r.cache), known))
-}
-
-// listFailures includes the jobs that have not run again since their inputs changed.
-func (r *runner) listFailures(lists []string) (failures []string, err error) {
-	t, err := readTree()
-	if err != nil {
-		return nil, err
+	if verdict != nil || r.only != nil {
+		return verdict
 	}
-	jobs, err := listJobs(t, lists...)
-	if err != nil {
-		return nil, err
-	}
-	for _, j := range jobs {
-		results, err := r.store().list(j.String())
-		if err != nil {
-			return nil, err
-		}
-		if len(results) > 0 && results[0].hasFailed() && results[0].Inputs[roundInput] == r.round.Seed {
-			failures = append(failures, j.String())
-		}
-	}
-	return failures, nil
+	fmt.Fprintln(r.out, "a round is complete")
+	return writeJSON(roundsFile(r.cache), rounds{Complete: known.Current})
 }
 
 // checkRound returns why the present commit must not be released yet.
@@ -105,8 +80,14 @@ func checkRound(cache string) error {
 	if err != nil {
 		return err
 	}
-	if known.Current != nil && len(known.Current.Failures) > 0 {
-		return fmt.Errorf("these jobs of the search have failed; mend them, and run .ci/search:\n%s", strings.Join(known.Current.Failures, "\n"))
+	results, err := searchStore(cache).listNewest()
+	if err != nil {
+		return err
+	}
+	for _, newest := range results {
+		if newest.hasFailed() && known.Current != nil && newest.Inputs[roundInput] == known.Current.Seed {
+			return fmt.Errorf("the job %s of the search has failed; mend it, and run .ci/search", newest.Job)
+		}
 	}
 	const next = "run .ci/search until it prints `a round is complete`"
 	if known.Complete == nil {

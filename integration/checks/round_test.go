@@ -62,7 +62,7 @@ func TestEachRoundDrawsOtherSeeds(t *testing.T) {
 		must(t, err)
 		_, seed, _ := strings.Cut(string(log), "the seed is ")
 		seed, _, _ = strings.Cut(seed, "\n")
-		if logs[seed] || strings.Contains(seed, "fixed") {
+		if logs[seed] || strings.Contains(seed, "fixed ") {
 			t.Errorf("the seed %q is not fresh", seed)
 		}
 		logs[seed] = true

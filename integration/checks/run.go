@@ -40,6 +40,8 @@ type runner struct {
 	round *round
 	// overlay is nil unless coverage is measured.
 	overlay *coverage.Overlay
+	// failures has those of this run by their jobs. They count even if the tree has changed since, as a fuzz target changes it.
+	failures map[string]*result
 }
 
 // outcome is a job with its result for the present tree, which is nil if it has none.
@@ -51,7 +53,7 @@ type outcome struct {
 func (r *runner) store() store {
 	switch {
 	case r.round != nil:
-		return store(filepath.Join(r.cache, "search"))
+		return searchStore(r.cache)
 	case r.overlay != nil:
 		return store(filepath.Join(r.cache, "coverage"))
 	}
@@ -91,6 +93,7 @@ func (r *runner) runLists(ctx context.Context, lists ...string) ([]outcome, erro
 		return nil, err
 	}
 	fmt.Fprintf(r.out, "%d of %d jobs have a result already\n", len(jobs)-len(waiting), len(jobs))
+	r.failures = map[string]*result{}
 	if len(waiting) == 0 {
 		return r.findOutcomes(f, jobs)
 	}
@@ -147,7 +150,7 @@ func (r *runner) findOutcomes(f *fingerprinter, jobs []job) (outcomes []outcome,
 		if err != nil {
 			return nil, err
 		}
-		outcomes = append(outcomes, outcome{j, present})
+		outcomes = append(outcomes, outcome{j, cmp.Or(r.failures[j.String()], present)})
 	}
 	return outcomes, nil
 }
@@ -187,6 +190,9 @@ func (r *runner) runJobs(ctx context.Context, f *fingerprinter, jobs []job) erro
 	if err := built.build(ctx, r.out, f.tree, jobs); err != nil {
 		return err
 	}
+	if err := f.checkCodeUntouched(); err != nil {
+		return err
+	}
 	var (
 		mu       sync.Mutex
 		ended    int
@@ -204,6 +210,7 @@ func (r *runner) runJobs(ctx context.Context, f *fingerprinter, jobs []job) erro
 		case err != nil:
 			problems = errors.Join(problems, fmt.Errorf("%s: %w", j, err))
 		case given.hasFailed():
+			r.failures[j.String()] = given
 			fmt.Fprintf(r.out, "%-4s %3d/%d %s\n", "FAIL", ended, len(jobs), describeCost(given))
 		default:
 			fmt.Fprintf(r.out, "%-4s %3d/%d %s\n", "ok", ended, len(jobs), describeCost(given))
@@ -219,13 +226,16 @@ func (r *runner) runJob(ctx context.Context, f *fingerprinter, built *programs, 
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(scratch) }()
-	e := execution{job: j, programs: built, log: filepath.Join(r.logs, j.logName()), scratch: scratch}
+	e := execution{
+		job: j, binary: built.tests[j.testVariant()][j.pkg], command: built.commands[j.commandVariant()],
+		log: filepath.Join(r.logs, j.logName()), scratch: scratch,
+	}
 	if r.round != nil {
 		e.seed = r.round.seedOf(j)
 	}
 	if r.overlay != nil {
 		e.hits = r.hitsOf(j)
-		if err := coverage.Reset(e.hits); err != nil {
+		if e.command, err = coverage.Prepare(e.hits, e.command, scratch); err != nil {
 			return nil, err
 		}
 	}
@@ -233,7 +243,10 @@ func (r *runner) runJob(ctx context.Context, f *fingerprinter, built *programs, 
 	if err != nil {
 		return nil, err
 	}
-	given.Inputs = f.take(r.adjustInputs(given, keys))
+	given.Inputs = f.take(r.adjustInputs(j, given, keys))
+	if given.hasFailed() {
+		return given, r.store().add(given)
+	}
 	now, err := f.reread()
 	if err != nil {
 		return nil, err
@@ -244,8 +257,10 @@ func (r *runner) runJob(ctx context.Context, f *fingerprinter, built *programs, 
 	return given, r.store().add(given)
 }
 
-func (r *runner) adjustInputs(given *result, keys []string) []string {
+func (r *runner) adjustInputs(j job, given *result, keys []string) []string {
 	switch {
+	case j.has(ignoresProduct) && !given.hasFailed():
+		return withoutProduct(keys)
 	case r.overlay != nil:
 		// Any change of the product gives its statements other numbers.
 		return append(keys, codeInput)

@@ -36,7 +36,7 @@ type store string
 func (s store) folderOf(job string) string { return filepath.Join(string(s), hashOf(job)) }
 
 func (s store) fileOf(r *result) string {
-	var parts []string
+	parts := []string{fmt.Sprint(r.hasFailed())}
 	for _, key := range slices.Sorted(maps.Keys(r.Inputs)) {
 		parts = append(parts, key, r.Inputs[key])
 	}
@@ -44,14 +44,34 @@ func (s store) fileOf(r *result) string {
 }
 
 // list returns the results of a job, the newest first.
-func (s store) list(job string) (results []*result, err error) {
-	files, err := filepath.Glob(filepath.Join(s.folderOf(job), "*.json"))
+func (s store) list(job string) ([]*result, error) { return readResults(s.folderOf(job)) }
+
+// listNewest returns the newest result of each job.
+func (s store) listNewest() (newest []*result, err error) {
+	folders, err := filepath.Glob(filepath.Join(string(s), "*"))
+	if err != nil {
+		return nil, err
+	}
+	for _, folder := range folders {
+		results, err := readResults(folder)
+		if err != nil {
+			return nil, err
+		}
+		newest = append(newest, results[:min(1, len(results))]...)
+	}
+	return newest, nil
+}
+
+func readResults(folder string) (results []*result, err error) {
+	files, err := filepath.Glob(filepath.Join(folder, "*.json"))
 	if err != nil {
 		return nil, err
 	}
 	for _, file := range files {
 		r := new(result)
-		if err := readJSON(file, r); err != nil {
+		if err := readJSON(file, r); errors.Is(err, fs.ErrNotExist) {
+			continue // A run in another clone has deleted it.
+		} else if err != nil {
 			return nil, err
 		}
 		results = append(results, r)

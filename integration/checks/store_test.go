@@ -139,7 +139,7 @@ func (w watchedWriter) Write(text []byte) (int, error) {
 	return w.to.Write(text)
 }
 
-func TestAChangeDuringARunLeavesItsJobsWithoutAResult(t *testing.T) {
+func TestAChangeDuringARunVoidsAPassButNoFailure(t *testing.T) {
 	r := newRepository(t)
 	r.write("list", ofCommand+"\n")
 	end := r.order("edit")
@@ -148,6 +148,11 @@ func TestAChangeDuringARunLeavesItsJobsWithoutAResult(t *testing.T) {
 	}
 	end()
 	r.expectPass(ofCommand)
+
+	must(t, os.Remove("cmd/ashlar/new.go"))
+	defer r.order("edit")()
+	defer r.order("fail")()
+	r.expectFailure(ofCommand, ofCommand)
 }
 
 func TestAJobGetsItsWordsAndMustFindItsTest(t *testing.T) {

@@ -25,8 +25,10 @@ type tree struct {
 	top   string
 	files map[string]file
 	// paths has the keys of files, sorted.
-	paths    []string
-	packages map[string]*goPackage
+	paths []string
+	// uncommitted has the entries of `git status`: two letters, a space and a path.
+	uncommitted []string
+	packages    map[string]*goPackage
 	// toolchain describes the compiler, its flags, and the system.
 	toolchain string
 }
@@ -92,9 +94,14 @@ func (t *tree) reread() (*tree, error) {
 	if err != nil {
 		return nil, err
 	}
+	status, err := output("git", "--no-optional-locks", "status", "--porcelain", "-z", "--no-renames", "--untracked-files=all")
+	if err != nil {
+		return nil, err
+	}
 	now := *t
+	now.uncommitted = splitAtZeros(status)
 	now.files = map[string]file{}
-	for name := range strings.FieldsFuncSeq(string(listed), func(r rune) bool { return r == 0 }) {
+	for _, name := range splitAtZeros(listed) {
 		info, err := os.Stat(name)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -115,6 +122,26 @@ func (t *tree) reread() (*tree, error) {
 	now.paths = slices.Sorted(maps.Keys(now.files))
 	return &now, nil
 }
+
+func splitAtZeros(text []byte) []string {
+	return strings.FieldsFunc(string(text), func(r rune) bool { return r == 0 })
+}
+
+// checkCodeUntouched also notices an edit that has been undone, which the compiler may have seen.
+func (t *tree) checkCodeUntouched() error {
+	now, err := t.reread()
+	if err != nil {
+		return err
+	}
+	for _, name := range slices.Concat(t.paths, now.paths) {
+		if isCode(name) && !strings.Contains(name, "/testdata/") && !t.files[name].modified.Equal(now.files[name].modified) {
+			return fmt.Errorf("%s has changed since the run began; start it again, or run it in a clone", name)
+		}
+	}
+	return nil
+}
+
+func isCode(name string) bool { return path.Ext(name) != ".md" && !isWithin(name, ".ci") }
 
 func (t *tree) addPackages(tags string) error {
 	const fields = "Dir,Module,Imports,TestImports,XTestImports,EmbedFiles,TestGoFiles,XTestGoFiles"

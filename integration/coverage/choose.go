@@ -23,12 +23,20 @@ type Gain struct {
 	Statements int
 }
 
-// Reset prepares a file for Variable.
-func Reset(file string) error {
+// Prepare empties the file for Variable. Tests give many servers an environment of their own, so it also returns a link to
+// the command in dir, which finds the file beside itself. command may be empty.
+func Prepare(file, command, dir string) (linked string, err error) {
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-		return err
+		return "", err
 	}
-	return os.WriteFile(file, make([]byte, mostBlocks), 0o644)
+	if err := os.WriteFile(file, make([]byte, mostBlocks), 0o644); err != nil || command == "" {
+		return "", err
+	}
+	linked = filepath.Join(dir, filepath.Base(command))
+	if err := os.Link(command, linked); err != nil {
+		return "", err
+	}
+	return linked, os.Symlink(file, linked+".hits")
 }
 
 // ReadRun reads what the processes of a test have recorded in the file.

@@ -26,11 +26,11 @@ func TestAKilledProcessLeavesItsCoverage(t *testing.T) {
 	}
 	measure := func(cpu float64, args ...string) Run {
 		file := filepath.Join(dir, "hits")
-		if err := Reset(file); err != nil {
-			t.Fatal(err)
+		cmd := exec.Command(must(Prepare(file, binary, t.TempDir())), args...)
+		if len(args) == 1 {
+			cmd.Path, cmd.Env = binary, []string{Variable + "=" + file}
 		}
-		t.Setenv(Variable, file)
-		if state := exec.Command(binary, args...); state.Run() == nil || state.ProcessState.Exited() {
+		if cmd.Run() == nil || cmd.ProcessState.Exited() {
 			t.Fatal("the process was not killed")
 		}
 		return must(ReadRun(file, fmt.Sprint(args), cpu))

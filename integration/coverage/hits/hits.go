@@ -7,6 +7,7 @@
 package hits
 
 import (
+	"cmp"
 	"os"
 	"syscall"
 )
@@ -20,7 +21,8 @@ const (
 var blocks = mapFile()
 
 func mapFile() *[mostBlocks]byte {
-	file, err := syscall.Open(os.Getenv(variable), syscall.O_RDWR, 0)
+	program, _ := os.Executable()
+	file, err := syscall.Open(cmp.Or(os.Getenv(variable), program+".hits"), syscall.O_RDWR, 0)
 	if err != nil {
 		return new([mostBlocks]byte)
 	}
