@@ -15,6 +15,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/manual"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -27,11 +28,8 @@ func TestRunSixProcesses(t *testing.T) {
 	cluster.SkipRaced(t)
 	ctx, cancel := context.WithTimeout(t.Context(), cluster.StartTimeout)
 	defer cancel()
-	text, err := os.ReadFile("../docs/reference/servers.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	commands, shown := strings.CutSuffix(strings.Split(string(text), "\n```\n")[1], "\nashlar status")
+	block := manual.FirstBlockIn(t, manual.Read(t, "../docs/reference/servers.md"), "")
+	commands, shown := strings.CutSuffix(block, "\nashlar status\n")
 	if !shown {
 		t.Fatal("the commands do not end with a look at the cluster")
 	}

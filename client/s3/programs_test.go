@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/manual"
 	"github.com/ashlar/ashlar/integration/tier"
 )
 
@@ -205,15 +206,7 @@ func TestPrograms(t *testing.T) {
 // readExample returns the first block of code in this language from the section about a client.
 func readExample(t *testing.T, program, language string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/use/s3-clients.md")
-	_, section, _ := strings.Cut(string(page), "\n## "+program+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	_, code, found := strings.Cut(section, "```"+language+"\n")
-	code, _, ended := strings.Cut(code, "```")
-	if err != nil || !found || !ended {
-		t.Fatalf("the section about %s has no %s: %v", program, language, err)
-	}
-	return code
+	return manual.FirstBlockIn(t, manual.Section(t, manual.Read(t, "../../docs/use/s3-clients.md"), program), language)
 }
 
 // probeFor returns a command that fails if this machine lacks a client.

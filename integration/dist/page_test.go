@@ -3,11 +3,11 @@
 package dist_test
 
 import (
-	"os"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/manual"
 	"github.com/ashlar/ashlar/integration/wait"
 )
 
@@ -23,15 +23,10 @@ type reader struct {
 }
 
 // readBlocks returns the blocks of code between a heading of a page and the next one, of whatever level.
-func readBlocks(t *testing.T, page, heading string) (blocks []string) {
+func readBlocks(t *testing.T, page, heading string) []string {
 	t.Helper()
-	text, err := os.ReadFile(repository + "/docs/" + page + ".md")
-	check(t, err)
-	_, section, _ := strings.Cut(string(text), "# "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n##")
-	for _, found := range fenced.FindAllStringSubmatch(section, -1) {
-		blocks = append(blocks, found[1])
-	}
+	section := manual.Section(t, manual.Read(t, repository+"/docs/"+page+".md"), heading)
+	blocks := manual.Blocks(manual.WithoutSubsections(section))
 	if len(blocks) == 0 {
 		t.Fatalf("%s has no commands below %q", page, heading)
 	}
@@ -39,7 +34,6 @@ func readBlocks(t *testing.T, page, heading string) (blocks []string) {
 }
 
 var (
-	fenced = regexp.MustCompile("(?s)```\\w*\n(.*?)```")
 	// prompted finds a prompt and its command, with its continuation lines.
 	prompted    = regexp.MustCompile(`(?m)^(host\d[#$]|you\$|app\$) ((?:.*\\\n)*.*)\n`)
 	placeholder = regexp.MustCompile(`\b(10\.0\.0\.\d|[A-Z]+-TOKEN|ID|SECRET)\b`)

@@ -6,11 +6,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/manual"
 	"github.com/ashlar/ashlar/integration/server"
 )
 
@@ -18,11 +18,8 @@ import (
 // and the AWS CLI runs with the pod's environment.
 func TestPodWithoutSecret(t *testing.T) {
 	ctx := begin(t)
-	page, err := os.ReadFile(filepath.Join(repository, "docs", "start", "containers.md"))
-	check(t, err)
-	_, section, _ := strings.Cut(string(page), "### A pod without a secret")
-	blocks := regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(section, 2)
-	commands, manifest := blocks[0][1], blocks[1][1]
+	blocks := manual.Blocks(manual.Section(t, manual.Read(t, repository+"/docs/start/containers.md"), "A pod without a secret"))
+	commands, manifest := blocks[0], blocks[1]
 
 	k := startKubernetes(ctx, t)
 	k.run("tar", "-xf "+released(t, "ashlar_*_linux_*.tar.gz")+" --strip-components 1")

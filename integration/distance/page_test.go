@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/machines"
+	"github.com/ashlar/ashlar/integration/manual"
 	"github.com/ashlar/ashlar/integration/server"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
@@ -43,12 +44,11 @@ type pageHost struct {
 }
 
 func openPage(t *testing.T) *reader {
-	text, err := os.ReadFile("../../docs/operate/three-sites.md")
-	must(t, err)
+	text := manual.Read(t, "../../docs/operate/three-sites.md")
 	r := &reader{bed: newBed(t), hosts: map[string]*pageHost{}}
 	// Each machine has its own working folder.
 	replacements := []string{"/srv/", "srv/"}
-	for _, row := range machineRow.FindAllStringSubmatch(string(text), -1) {
+	for _, row := range machineRow.FindAllStringSubmatch(text, -1) {
 		name, address, site := row[1], row[2], row[3]
 		if !slices.Contains(siteNames, site) {
 			t.Fatalf("the page has the site %q, whose links would have no delay", site)
@@ -60,16 +60,14 @@ func openPage(t *testing.T) *reader {
 		r.hosts[name] = h
 		replacements = append(replacements, address, port.Address)
 	}
-	r.page = strings.NewReplacer(replacements...).Replace(string(text))
+	r.page = strings.NewReplacer(replacements...).Replace(text)
 	return r
 }
 
 // listCommands returns the machine and the line of each command below a heading.
 func (r *reader) listCommands(heading string) (on []*pageHost, lines []string) {
 	r.t.Helper()
-	_, section, _ := strings.Cut(r.page, "\n## "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	for _, command := range prompt.FindAllStringSubmatch(section, -1) {
+	for _, command := range prompt.FindAllStringSubmatch(manual.Section(r.t, r.page, heading), -1) {
 		on, lines = append(on, r.hosts[command[1]]), append(lines, command[2])
 	}
 	if len(lines) == 0 || slices.Contains(on, nil) {

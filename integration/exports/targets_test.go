@@ -16,6 +16,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/manual"
 	"github.com/ashlar/ashlar/integration/otherstores"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/twins"
@@ -171,12 +172,9 @@ func TestStatusAndDoctor(t *testing.T) {
 func TestAgeAndJq(t *testing.T) {
 	s := newShell(t)
 	tier.NeedProgram(t, "age")
-	page, err := os.ReadFile("../../docs/operate/export.md")
-	s.check(err)
+	page := manual.Read(t, "../../docs/operate/export.md")
 	follow := func(heading string) {
-		_, script, _ := strings.Cut(string(page), "# "+heading+"\n")
-		_, script, _ = strings.Cut(script, "```sh\n")
-		script, _, _ = strings.Cut(script, "```")
+		script := manual.FirstBlockIn(t, manual.Section(t, page, heading), "sh")
 		s.run(strings.ReplaceAll(script, "/mnt/usb/ashlar", "./usb"))
 	}
 	s.fill()

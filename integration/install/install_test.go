@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/manual"
 	"github.com/ashlar/ashlar/integration/tier"
 )
 
@@ -113,7 +114,7 @@ func checkOutput(t *testing.T, s step, printed []string) {
 
 // buildProgram builds a program from the Go code of the page and runs it.
 func buildProgram(t *testing.T, h *home, page string) {
-	lines := strings.Join(codeBlocks(section(t, page, "Put and get"), "go"), "\n")
+	lines := strings.TrimSuffix(strings.Join(manual.BlocksIn(manual.Section(t, page, "Put and get"), "go"), ""), "\n")
 	frame, err := os.ReadFile("testdata/program/main.go")
 	if err != nil {
 		t.Fatal(err)

@@ -3,11 +3,12 @@
 package install_test
 
 import (
-	"os"
 	"regexp"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/ashlar/ashlar/integration/manual"
 )
 
 // step is one command of a page and its output there.
@@ -19,44 +20,18 @@ type step struct {
 // readPage returns a page with its ports from 7400 on moved to base.
 func readPage(t *testing.T, name string, base int) string {
 	t.Helper()
-	text, err := os.ReadFile("../../" + name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return regexp.MustCompile(`127\.0\.0\.1:74\d\d`).ReplaceAllStringFunc(string(text), func(at string) string {
+	return regexp.MustCompile(`127\.0\.0\.1:74\d\d`).ReplaceAllStringFunc(manual.Read(t, "../../"+name), func(at string) string {
 		port, _ := strconv.Atoi(at[len(at)-2:])
 		return "127.0.0.1:" + strconv.Itoa(base+port)
 	})
-}
-
-// section returns the part of page below a heading.
-func section(t *testing.T, page, heading string) string {
-	t.Helper()
-	_, below, found := strings.Cut(page, "\n## "+heading+"\n")
-	if !found {
-		t.Fatalf("the page has no section %q", heading)
-	}
-	below, _, _ = strings.Cut(below, "\n## ")
-	return below
-}
-
-// codeBlocks returns the blocks of text in a given language.
-func codeBlocks(text, language string) []string {
-	var out []string
-	for i, block := range strings.Split(text, "\n```") {
-		if first, rest, _ := strings.Cut(block, "\n"); i%2 == 1 && first == language {
-			out = append(out, rest)
-		}
-	}
-	return out
 }
 
 // pageSteps returns the commands of a section, in order.
 func pageSteps(t *testing.T, page, heading string) []step {
 	t.Helper()
 	var out []step
-	for _, block := range codeBlocks(section(t, page, heading), "") {
-		for line := range strings.SplitSeq(block, "\n") {
+	for _, block := range manual.BlocksIn(manual.Section(t, page, heading), "") {
+		for line := range strings.SplitSeq(strings.TrimSuffix(block, "\n"), "\n") {
 			if command, ok := strings.CutPrefix(line, "$ "); ok {
 				out = append(out, step{command: command})
 			} else if len(out) > 0 {

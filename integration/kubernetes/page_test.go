@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/ashlar/ashlar/integration/manual"
 )
 
 var pages = []string{"../../docs/operate/kubernetes.md", "../../docs/operate/kubernetes-buckets.md"}
@@ -15,13 +17,7 @@ var pages = []string{"../../docs/operate/kubernetes.md", "../../docs/operate/kub
 func readBlocks(t *testing.T) (blocks []string) {
 	t.Helper()
 	for _, page := range pages {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, match := range regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
-			blocks = append(blocks, match[1])
-		}
+		blocks = append(blocks, manual.Blocks(manual.Read(t, page))...)
 	}
 	return blocks
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/manual"
 	"github.com/ashlar/ashlar/integration/server"
 )
 
@@ -65,9 +66,9 @@ func newMonitor(t *testing.T, s *Site) *monitor {
 
 // describeJob returns the manual's job with another name and other hosts.
 func (m *monitor) describeJob(name string, hosts ...string) (job string) {
-	_, section, _ := strings.Cut(readFile(m.t, monitoringPage), "\nscrape_configs:\n")
-	section, _, _ = strings.Cut(section, "```")
-	for line := range strings.Lines(section) {
+	section := manual.Section(m.t, manual.Read(m.t, monitoringPage), "Scrape the metrics")
+	_, shown, _ := strings.Cut(manual.FirstBlockIn(m.t, section, "yaml"), "\nscrape_configs:\n")
+	for line := range strings.Lines(shown) {
 		if strings.Contains(line, "//host") {
 			if len(hosts) == 0 {
 				continue

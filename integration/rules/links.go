@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/ashlar/ashlar/integration/manual"
 )
 
 var (
@@ -26,15 +28,13 @@ type page struct {
 }
 
 func parsePage(rel, text string) page {
-	p := page{rel, strings.Split(text, "\n"), map[string]bool{}}
-	inCode := false
-	for i, line := range p.lines {
-		if strings.HasPrefix(strings.TrimSpace(line), "```") {
-			inCode = !inCode
+	p := page{path: rel, anchors: map[string]bool{}}
+	for line, isCode := range manual.Lines(text) {
+		if isCode {
+			line = ""
 		}
-		if inCode {
-			p.lines[i] = ""
-		} else if title := heading.FindStringSubmatch(line); title != nil {
+		p.lines = append(p.lines, line)
+		if title := heading.FindStringSubmatch(line); title != nil {
 			first := strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(title[1]), ""), " ", "-")
 			anchor := first
 			for n := 1; p.anchors[anchor]; n++ {

@@ -9,46 +9,35 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/ashlar/ashlar/integration/manual"
 )
 
-// manual is a page below docs/ whose commands are typed on a site.
-type manual struct {
+// guide is a page below docs/ whose commands are typed on a site.
+type guide struct {
 	site *site
 	text string
 }
 
-func (s *site) open(name string) manual {
+func (s *site) open(name string) guide {
 	s.t.Helper()
-	text, err := os.ReadFile("../../docs/" + name + ".md")
-	s.check(err)
-	return manual{s, string(text)}
+	return guide{s, manual.Read(s.t, "../../docs/"+name+".md")}
 }
 
-// below returns the text from a heading to the next one, of whatever level.
-func below(text, heading string) string {
-	_, text, _ = strings.Cut(text, "## "+heading+"\n")
-	text, _, _ = strings.Cut(text, "\n##")
-	return text
-}
-
-// blocks returns the blocks of code below a heading, of which there must be want.
-func (m manual) blocks(heading string, want int) (blocks []string) {
-	m.site.t.Helper()
-	for i, part := range strings.Split(below(m.text, heading), "```\n") {
-		if i%2 == 1 {
-			blocks = append(blocks, part)
-		}
-	}
+// blocks returns the blocks of code between a heading and the next one, of which there must be want.
+func (g guide) blocks(heading string, want int) []string {
+	g.site.t.Helper()
+	blocks := manual.Blocks(manual.WithoutSubsections(manual.Section(g.site.t, g.text, heading)))
 	if len(blocks) == 0 || want > 0 && len(blocks) != want {
-		m.site.t.Fatalf("%q has %d blocks of code", heading, len(blocks))
+		g.site.t.Fatalf("%q has %d blocks of code", heading, len(blocks))
 	}
 	return blocks
 }
 
 // follow types all commands below a heading, and returns their output.
-func (m manual) follow(heading string) string {
-	m.site.t.Helper()
-	return m.site.follow(m.blocks(heading, 0)...)
+func (g guide) follow(heading string) string {
+	g.site.t.Helper()
+	return g.site.follow(g.blocks(heading, 0)...)
 }
 
 var (

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/machines"
+	"github.com/ashlar/ashlar/integration/manual"
 	"github.com/ashlar/ashlar/integration/wait"
 )
 
@@ -34,17 +35,15 @@ var prompt = regexp.MustCompile(`(?m)^(\w+)\$ ((?:.*\\\n)*.*)$`)
 
 func openPage(t *testing.T, ctx context.Context, path string, hosts map[string]*machines.Machine, addresses map[string]string) *page {
 	t.Helper()
-	raw, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := string(raw)
+	text := manual.Read(t, path)
 	n := newNetwork(t)
 	for _, issued := range regexp.MustCompile(`(?m)^issue (\w+) \w+ IP:([\d.]+)$`).FindAllStringSubmatch(text, -1) {
-		if hosts[issued[1]], err = n.Add(issued[1]); err != nil {
+		host, err := n.Add(issued[1])
+		if err != nil {
 			t.Fatal(err)
 		}
-		addresses[issued[2]] = hosts[issued[1]].Address
+		hosts[issued[1]] = host
+		addresses[issued[2]] = host.Address
 	}
 	text = regexp.MustCompile(`\b10\.0\.0\.\d+\b`).ReplaceAllStringFunc(text, func(at string) string {
 		if addresses[at] == "" {
@@ -58,22 +57,13 @@ func openPage(t *testing.T, ctx context.Context, path string, hosts map[string]*
 // section returns the part below a heading.
 func (p *page) section(heading string) string {
 	p.t.Helper()
-	text := below(p.text, heading)
-	if text == "" {
-		p.t.Fatalf("the page has no section %q", heading)
-	}
-	return text
+	return manual.WithoutSubsections(manual.Section(p.t, p.text, heading))
 }
 
 // script returns the commands of a section that are for one shell.
 func (p *page) script(heading string) string {
 	p.t.Helper()
-	_, script, found := strings.Cut(p.section(heading), "```bash\n")
-	script, _, ended := strings.Cut(script, "```")
-	if !found || !ended {
-		p.t.Fatalf("%q has no commands", heading)
-	}
-	return script
+	return manual.FirstBlockIn(p.t, p.section(heading), "bash")
 }
 
 // command runs a script on a machine, or as the operator if on is nil. Each has its own configuration folder.

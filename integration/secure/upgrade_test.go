@@ -100,13 +100,13 @@ func TestFollowTheUpgradePage(t *testing.T) {
 }
 
 // installOnHost types the commands of the page for its example on another host, with program as the new binary.
-func (p *production) installOnHost(page manual, program, heading, example, name string) {
+func (p *production) installOnHost(page guide, program, heading, example, name string) {
 	p.t.Helper()
 	p.must(name+"#", "mkdir -p bin && ln -sf "+program+" bin/ashlar")
 	p.follow(strings.NewReplacer(example, name, p.host(example).address, p.host(name).address).Replace(page.blocks(heading, 1)[0]))
 }
 
-func (p *production) installOnMetaservers(page manual, program string) {
+func (p *production) installOnMetaservers(page guide, program string) {
 	p.t.Helper()
 	leader := ""
 	p.await("a leader", func() bool {
@@ -124,7 +124,7 @@ func (p *production) installOnMetaservers(page manual, program string) {
 	}
 }
 
-func (p *production) installOnBlockservers(page manual, program string) {
+func (p *production) installOnBlockservers(page guide, program string) {
 	p.t.Helper()
 	for _, name := range blockHosts {
 		p.awaitNode("the number of the node", p.host(name).address, func(n *pb.BlockNode) bool {

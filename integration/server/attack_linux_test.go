@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/manual"
 	"github.com/ashlar/ashlar/integration/tier"
 )
 
@@ -35,7 +36,7 @@ func newVictim(t *testing.T, operator *Machine, gateway Started, objects int, se
 	operator.Run(append([]string{"bucket", "create", "photos"}, settings...)...)
 	operator.Run("gc", "set", "--audit-rows", fmt.Sprint(max(20, objects/10)))
 	honest, thief := operator.CreateKey(gateway, "app", "all:photos"), operator.CreateKey(gateway, "laptop", "all:photos")
-	return &victim{Machine: operator, attack: NewAttack(t, "photos", objects, honest, thief), page: readFile(t, attackPage)}
+	return &victim{Machine: operator, attack: NewAttack(t, "photos", objects, honest, thief), page: manual.Read(t, attackPage)}
 }
 
 func newVictimOfServer(t *testing.T, objects int, settings ...string) *victim {
@@ -70,7 +71,7 @@ func (v *victim) try(command string) (string, error) {
 }
 
 func (v *victim) listCommands(heading string) (commands []string) {
-	section := findMatch(v.t, v.page, `(?s)## `+regexp.QuoteMeta(heading)+`\n(.*?)\n##`)
+	section := manual.WithoutSubsections(manual.Section(v.t, v.page, heading))
 	for _, found := range regexp.MustCompile(`(?m)^\$ (.*)$`).FindAllStringSubmatch(section, -1) {
 		commands = append(commands, found[1])
 	}

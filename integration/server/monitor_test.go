@@ -16,6 +16,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/client/s3/s3test"
+	"github.com/ashlar/ashlar/integration/manual"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver/api"
@@ -159,14 +160,14 @@ func readFile(t *testing.T, path string) string {
 // startPrometheus follows the manual on the first machine. It only puts in the addresses and the token, and scrapes more often.
 func startPrometheus(t *testing.T, hosts []*Machine) *Prometheus {
 	m := hosts[0]
-	_, section, _ := strings.Cut(readFile(t, monitoringPage), "\n## Scrape the metrics\n")
+	section := manual.Section(t, manual.Read(t, monitoringPage), "Scrape the metrics")
 	for i, host := range hosts {
 		section = strings.ReplaceAll(section, fmt.Sprint("host", i+1), host.Address)
 	}
 	printed := ""
-	for line := range strings.Lines(findMatch(t, section, "(?s)```sh\n(.*?)```")) {
+	for line := range strings.Lines(manual.FirstBlockIn(t, section, "sh")) {
 		printed = strings.TrimSpace(m.Run(strings.Fields(strings.Replace(line, "TOKEN", printed, 1))[1:]...))
 	}
-	config := "global: {scrape_interval: 2s, evaluation_interval: 2s}\n" + findMatch(t, section, "(?s)```yaml\n(.*?)```")
+	config := "global: {scrape_interval: 2s, evaluation_interval: 2s}\n" + manual.FirstBlockIn(t, section, "yaml")
 	return StartPrometheus(m, config, alertsFile)
 }

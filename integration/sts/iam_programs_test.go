@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/manual"
 	"github.com/ashlar/ashlar/integration/otherstores"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
@@ -203,8 +204,7 @@ func TestIAMWithOpenTofu(t *testing.T) {
 			t.Errorf("the reference says that %s is tested", name)
 		}
 	}
-	_, provider, _ := strings.Cut(reference, "```hcl\n")
-	provider, _, _ = strings.Cut(provider, "```")
+	provider := manual.FirstBlockIn(t, reference, "hcl")
 	a.noError(os.WriteFile(filepath.Join(dir, "main.tf"), []byte(provider+tofuResources), 0o600))
 
 	for _, step := range []struct{ number, rights string }{{"1", "a"}, {"2", "b"}} {

@@ -4,7 +4,6 @@ package sts
 
 import (
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/manual"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -25,13 +25,7 @@ const builtIn = "arn:aws:iam::aws:policy/"
 const oddDocument = "{\n\t\"Statement\": [ {\"Effect\": \"Allow\", \"Action\": \"s3:GetObject\", \"Resource\": \"arn:aws:s3:::docs/a+b %20&<ü>/*\"} ]\r\n}\n"
 
 func readIAMReference(t testing.TB, section string) string {
-	text, err := os.ReadFile("../../docs/reference/iam.md")
-	_, rest, found := strings.Cut(string(text), "## "+section+"\n\n")
-	if err != nil || !found {
-		t.Fatalf("the reference has no section %s: %v", section, err)
-	}
-	rest, _, _ = strings.Cut(rest, "\n## ")
-	return rest
+	return strings.TrimPrefix(manual.Section(t, manual.Read(t, "../../docs/reference/iam.md"), section), "\n")
 }
 
 // TestIAM runs its parts against one cluster, each as an owner of its own. Together they call every action.

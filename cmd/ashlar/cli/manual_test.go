@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"github.com/ashlar/ashlar/integration/manual"
 )
 
 // readManual returns the README and the users' pages, by their paths.
@@ -58,8 +60,7 @@ func TestManualHasTheTerms(t *testing.T) {
 
 // TestManualHasTheNginxFile: the page shows the lines that are tested with nginx.
 func TestManualHasTheNginxFile(t *testing.T) {
-	_, shown, _ := strings.Cut(readPage(t, docs+"/../operate/gateway.md"), "```nginx\n")
-	shown, _, _ = strings.Cut(shown, "```")
+	shown := manual.FirstBlockIn(t, readPage(t, docs+"/../operate/gateway.md"), "nginx")
 	file := readPage(t, docs+"/../../deploy/nginx/ashlar.conf")
 	if lines := regexp.MustCompile(`\A(#.*\n)*`).ReplaceAllString(file, ""); shown != lines {
 		t.Errorf("the page must have these lines:\n%s", lines)
@@ -142,13 +143,8 @@ var (
 )
 
 func findCommands(page string) (found []pageCommand) {
-	inCode := false
-	for line := range strings.Lines(strings.ReplaceAll(page, "\\\n", " ")) {
-		if strings.HasPrefix(strings.TrimSpace(line), "```") {
-			inCode = !inCode
-			continue
-		}
-		if inCode {
+	for line, isCode := range manual.Lines(strings.ReplaceAll(page, "\\\n", " ")) {
+		if isCode {
 			found = append(found, parseShell(shellPrompt.ReplaceAllString(line, ""), false)...)
 		}
 		for _, code := range inlineCode.FindAllStringSubmatch(line, -1) {
