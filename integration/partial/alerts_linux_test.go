@@ -21,14 +21,14 @@ import (
 // alertLimit lets a gateway be missed, an alert wait, and Prometheus refresh its targets.
 const alertLimit = 3 * time.Minute
 
-// alertIncidents are those of the operator, and those in which doctor's advice is plain and the alert is not.
-var alertIncidents = slices.Concat(someIncidents, []incident{
+// alertIncidents are those in which doctor's advice is plain and the alert is not.
+var alertIncidents = []incident{
 	after(smallRoles, Killed.At(Gateway)),
 	after(smallRoles, LooseCable.At(Blockserver)),
 	after(ThreeMachines, PowerOff),
 	after(ThreeMachines, WrongClock),
 	after(OneDisk, FullDisk),
-})
+}
 
 func needPrometheus(t *testing.T) {
 	needSites(t)
@@ -36,45 +36,60 @@ func needPrometheus(t *testing.T) {
 	tier.NeedProgram(t, "prometheus")
 }
 
-// TestAlerts checks that each incident that needs an operator raises an alert, which ends after the mend.
+// TestAlerts checks the alerts of faults that TestOperator lacks.
 func TestAlerts(t *testing.T) {
 	needPrometheus(t)
 	seed := cmp.Or(*firstSeed, chance.New(t).Uint64N(1<<32))
-	choose := func(i int) (incident, uint64) { return alertIncidents[i], seed }
-	attendAll(t, len(alertIncidents), choose, func(in incident, t *testing.T, o *Operator) {
-		s := o.Scene
-		s.cfg.Limit = max(s.cfg.Limit, alertLimit)
-		parts := in.prepare(t, s)
-		m := newMonitor(t, s.Site)
-		m.follow(s.listReachable())
-		must(t, s.Await("a quiet Prometheus", m.checkQuiet))
-		m.awaitGreen()
+	choose := func(i int) (incident, uint64) { return alertIncidents[i].waitingForAlert(), seed }
+	attendAll(t, len(alertIncidents), choose, incident.runMonitored)
+}
 
-		in.strike(t, s, parts)
-		stopWriting := s.keepWriting()
-		defer stopWriting()
-		var fired []server.Sample
-		must(t, s.Await("an alert, or a cluster that has mended itself", func() error {
-			if fired = m.listFiring(siteJob); len(fired) > 0 {
-				return nil
-			}
-			if wrong, err := o.askDoctors(); err != nil || len(wrong) > 0 {
-				return errors.Join(fmt.Errorf("doctor says %+v", wrong), err)
-			}
-			return s.checkService()
-		}))
-		if len(fired) > 0 {
-			fired = m.awaitPending()
-			m.checkPagesOnce(fired)
-			must(t, s.Await("the dashboard to show it", func() error { return m.checkTiles(fired) }))
+// runMonitored is run with Prometheus beside the site. All alerts must end after the mend. One must fire only if the
+// operator waits for it, because a quick mend rightly raises none.
+func (in incident) runMonitored(t *testing.T, o *Operator) {
+	s := o.Scene
+	allowForAlerts := func() { s.cfg.Limit = max(s.cfg.Limit, alertLimit) }
+	if in.waitsForAlert {
+		allowForAlerts()
+	}
+	parts := in.prepare(t, s)
+	m := newMonitor(t, s.Site)
+	m.follow(s.listReachable())
+	must(t, s.Await("a quiet Prometheus", m.checkQuiet))
+	m.awaitGreen()
+
+	in.strike(t, s, parts)
+	if in.waitsForAlert {
+		awaitAlert(t, o, m)
+	}
+	in.mend(t, o)
+
+	allowForAlerts()
+	m.follow(s.listReachable())
+	must(t, s.Await("the end of the alerts", m.checkQuiet))
+}
+
+// awaitAlert requires an alert that pages once and shows on the dashboard, unless the cluster mends itself.
+func awaitAlert(t *testing.T, o *Operator, m *monitor) {
+	s := o.Scene
+	stopWriting := s.keepWriting()
+	defer stopWriting()
+	var fired []server.Sample
+	must(t, s.Await("an alert, or a cluster that has mended itself", func() error {
+		if fired = m.listFiring(siteJob); len(fired) > 0 {
+			return nil
 		}
-		t.Logf("the alerts are %v", nameAlerts(fired))
-
-		stopWriting()
-		in.mend(t, o)
-		m.follow(s.listReachable())
-		must(t, s.Await("the end of the alerts", m.checkQuiet))
-	})
+		if wrong, err := o.askDoctors(); err != nil || len(wrong) > 0 {
+			return errors.Join(fmt.Errorf("doctor says %+v", wrong), err)
+		}
+		return s.checkService()
+	}))
+	if len(fired) > 0 {
+		fired = m.awaitPending()
+		m.checkPagesOnce(fired)
+		must(t, s.Await("the dashboard to show it", func() error { return m.checkTiles(fired) }))
+	}
+	t.Logf("the alerts are %v", nameAlerts(fired))
 }
 
 // TestAlertsOutlastARestartOfPrometheus watches two clusters, of which one dies.

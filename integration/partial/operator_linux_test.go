@@ -44,6 +44,8 @@ type incident struct {
 	accidents []Accident
 	// finding has steps that the operator must come to follow, or is nil.
 	finding *advice.Kind
+	// waitsForAlert calls the operator when an alert has fired. Otherwise she comes at once, while the cluster still reacts.
+	waitsForAlert bool
 }
 
 func (in incident) name() string {
@@ -64,6 +66,11 @@ func after(l Layout, accidents ...Accident) incident {
 
 func (in incident) leadingTo(finding *advice.Kind) incident {
 	in.finding = finding
+	return in
+}
+
+func (in incident) waitingForAlert() incident {
+	in.waitsForAlert = true
 	return in
 }
 
@@ -181,10 +188,16 @@ func TestEachFindingThatCanLoseDataHasAnIncident(t *testing.T) {
 	}
 }
 
+// TestOperator waits for the alert in every second incident. Even and odd seeds choose opposite halves.
 func TestOperator(t *testing.T) {
-	needSites(t)
+	needPrometheus(t)
 	seed := cmp.Or(*firstSeed, chance.New(t).Uint64N(1<<32))
-	attendAll(t, len(someIncidents), func(i int) (incident, uint64) { return someIncidents[i], seed }, incident.run)
+	attendAll(t, len(someIncidents), func(i int) (incident, uint64) {
+		if (seed+uint64(i))%2 == 0 {
+			return someIncidents[i].waitingForAlert(), seed
+		}
+		return someIncidents[i], seed
+	}, incident.runMonitored)
 }
 
 func TestRandomIncidents(t *testing.T) {
@@ -222,7 +235,12 @@ func attendAll(t *testing.T, count int, choose func(int) (incident, uint64), run
 				o := &Operator{Scene: &Scene{Site: site, Random: rand.New(rand.NewPCG(seed, 1))}}
 				defer func() {
 					closeSite(t, site, t.Failed())
-					lines[i] = fmt.Sprintf("%-80s %d steps %v %s\n", name, o.Steps, slices.Compact(o.Followed), judge(t, o.Steps > stepsAim))
+					called := "at once"
+					if in.waitsForAlert {
+						called = "after the alert"
+					}
+					note := judge(t, o.Steps > stepsAim)
+					lines[i] = fmt.Sprintf("%-80s %-15s %d steps %v %s\n", name, called, o.Steps, slices.Compact(o.Followed), note)
 					t.Log(lines[i])
 				}()
 				run(in, t, o)
