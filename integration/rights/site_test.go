@@ -50,7 +50,6 @@ var serverFlags = []string{"--allow-public", "--no-console", "--log-level", "err
 
 func startSite(t *testing.T) *site {
 	s := &site{Machine: server.NewMachine(t, ashlar, nil), t: t, sessions: map[string]credentials{}, disks: []string{"data"}}
-	s.Env = append(s.Env, mutantVariable+"="+os.Getenv(mutantVariable))
 	s.started = s.Start(slices.Concat(s.disks, serverFlags)...)
 	s.endpoint, s.http = s.started.Endpoint, &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: atOnce}}
 	t.Cleanup(s.http.CloseIdleConnections)

@@ -20,6 +20,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/machines"
+	"github.com/ashlar/ashlar/integration/mutants"
 	"github.com/ashlar/ashlar/integration/wait"
 )
 
@@ -68,6 +69,9 @@ func NewMachine(t *testing.T, binary string, host *machines.Machine) *Machine {
 	cluster.SkipRaced(t)
 	m := &Machine{t: t, binary: binary, Dir: t.TempDir(), Address: "127.0.0.1"}
 	m.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + filepath.Join(m.Dir, "home"), "TMPDIR=" + m.Dir, "GORACE=" + os.Getenv("GORACE")}
+	if function := os.Getenv(mutants.Variable); function != "" {
+		m.Env = append(m.Env, mutants.Variable+"="+function)
+	}
 	if host != nil {
 		m.Address, m.enter = host.Address, host.EnterCommand()
 	} else {
