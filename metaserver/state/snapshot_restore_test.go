@@ -143,3 +143,19 @@ func TestOnlyARestoreBringsAnACLBack(t *testing.T) {
 		}
 	}
 }
+
+// TestRestoreRemovesTagsThatTheSnapshotLacks: equal content is no reason to skip an object.
+func TestRestoreRemovesTagsThatTheSnapshotLacks(t *testing.T) {
+	c := newCopierAt(t, state.FeatureLevel, 3)
+	c.mustApply(createBucketCommand("docs", nil))
+	c.mustApply(sizedCommit("docs", "x", 1))
+	at := c.keepAs("past")
+	tagged := sizedRequest("docs", "x", 1)
+	tagged.Attributes = &pb.Attributes{Tags: tagsPB("k=v")}
+	c.mustApply(commitCommand(tagged))
+	c.finishJob(resultVersion(c.mustApply(restoreCommand("docs", "", at, &pb.Restore{}))), 1)
+	o, err := bucketTest{c.machine}.stat("docs", "x")
+	if err != nil || len(o.Attributes.GetTags().GetTags()) > 0 {
+		t.Errorf("x is %v: %v", o, err)
+	}
+}
