@@ -155,7 +155,7 @@ mutants: ## leave out one rule at a time; the simulation and the scenarios have 
 	$(GO) test $(MUTANTS) -vet=all -count=1 -timeout 2h -run 'TestWhy|TestRule' ./metaserver/state ./metaserver/api ./metaserver/replica ./blockserver \
 		./metaserver/replica/succession
 	$(GO) test $(MUTANTS) -vet=all -count=1 -v -timeout 2h -run TestMutants ./integration/sim/...
-	$(FULL) -timeout 2h -run TestMutants ./integration/rights ./integration/mutants -mutants
+	$(FULL) -p 1 -timeout 2h -run TestMutants ./integration/rights ./integration/mutants -mutants
 
 torture: ## real processes under faults for MINUTES (10): first each fault, then two at once; what fails is kept in KEEP
 	$(FULL) -timeout 0 -run TestTorture ./integration/torture -torture.minutes $(MINUTES) -torture.out $(KEEP)
