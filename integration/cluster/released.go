@@ -22,20 +22,25 @@ const (
 	FifthRelease = "a44fbc3a"
 	// SeventhRelease, 0.7, serves no client until a move from MinIO has ended, and drops the leading slash of a name.
 	SeventhRelease = "e68c39f1"
-	// EighthRelease, 0.8, is the last whose store needs a migration.
+	// EighthRelease, 0.8, gives one name to all machines of a zone, and frees MinIO's files without marking them.
 	EighthRelease = "9065105c"
+	// NinthRelease, 0.9, is the last whose store needs a migration.
+	NinthRelease = "2ccb1170c"
 )
 
 // Releases is the one list of released commits, the oldest first. Package integration/released says how to add one.
 var Releases = []string{
-	FirstRelease, SecondRelease, "206c23f9", FourthRelease, FifthRelease, "514f19ef", SeventhRelease, EighthRelease, "2ccb1170c",
+	FirstRelease, SecondRelease, "206c23f9", FourthRelease, FifthRelease, "514f19ef", SeventhRelease, EighthRelease, NinthRelease,
+	"a01e5b34e",
 }
 
 // LastRelease is the newest of Releases.
 var LastRelease = Releases[len(Releases)-1]
 
 // RunReleases are the releases whose command some test runs. Of the others, tests open only the stored data.
-var RunReleases = []string{FirstRelease, SecondRelease, FourthRelease, FifthRelease, SeventhRelease, EighthRelease, LastRelease}
+var RunReleases = []string{
+	FirstRelease, SecondRelease, FourthRelease, FifthRelease, SeventhRelease, EighthRelease, NinthRelease, LastRelease,
+}
 
 // folderDigits is how many digits of its commit name the folder of a release.
 const folderDigits = 7

@@ -35,8 +35,10 @@
 //  1. Copy the chart's values.yaml to DIR. Move routes.txt there from the release before, and bring it up to date with
 //     docs/internals/roles.md.
 //  2. Delete the other interfaces of the release before. Never change its stored data.
-//  3. Add the commit to cluster.Releases. Empty the lists in removed_test.go, and the corrections of integration/miniowire.
-//  4. Raise release.Number and the chart's version.
+//  3. Add the commit to cluster.Releases. Empty the lists in removed_test.go and cmd/ashlar/cli/released_test.go, and the
+//     corrections of integration/miniowire.
+//  4. Raise release.Number, the chart's version and both constants FeatureLevel. List the fields of the released level in
+//     metaserver/state/record/internal/levels and metaserver/state/testdata/golden.
 //  5. Raise featurelevel.Floor and FloorRelease to those of the new release. Delete the checks of lower levels and the
 //     fallbacks for older peers, with their tests. The state keeps its rules, and the readers of stored formats stay.
 package released

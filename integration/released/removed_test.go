@@ -10,19 +10,11 @@ import (
 // These lists have what the last release had, and this one has removed or changed on purpose. Each release empties them.
 var (
 	// removedNames has names of the supported packages, such as client.Open or client.Client.Put.
-	removedNames = []string{
-		"access.Policy.NamesIdentities",
-		"admin.Client.SigningKeys",
-		"admin.Client.VerifySignature",
-		"client.Config.WrapConn",
-		"s3.Adoption",
-		"s3.AdoptionProgress",
-		"s3.DefaultMaxRequests",
-	}
+	removedNames = []string{}
 	// removedRoutes has the paths of lines in routes.txt.
 	removedRoutes = []string{}
 	// removedSettings has the keys of lines in settings.txt.
-	removedSettings = []string{"s3.adopt.dry-run"}
+	removedSettings = []string{}
 )
 
 func TestChangelogNamesRemovals(t *testing.T) {

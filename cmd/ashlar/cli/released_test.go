@@ -26,7 +26,7 @@ var samples = map[string][]string{
 }
 
 // removed has the commands of the last release that are gone on purpose, with their flags and variables.
-var removed = []string{"ashlar s3 adopt"}
+var removed []string
 
 // TestReleasedCommandsStay: scripts use the commands, flags and variables of the last release. None of them may disappear
 // unannounced, and each accepts the same values as before. commands.txt has a line for each command, and below it one for
@@ -134,6 +134,9 @@ func TestRecordRelease(t *testing.T) {
 			value := strings.Trim(s.Value, "[]")
 			if value == "" && strings.HasSuffix(s.Key, "clude") {
 				value = "logs*" // an empty pattern is refused
+			}
+			if s.Key == "undo.since" {
+				value = "2h" // an empty time is refused
 			}
 			fmt.Fprintf(&keys, "%s %s %q\n", s.Key, s.Env, value)
 		}
