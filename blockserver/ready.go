@@ -50,6 +50,5 @@ func (s *Server) awaitCatchUp() {
 func (s *Server) askWhetherCaughtUp() bool {
 	var response pb.NodeStopAnswer
 	err := s.askLeader(s.life, protocol.PathNodeCaughtUp, &pb.NodeStopRequest{Node: uint32(s.Node())}, &response)
-	// Metaservers of release 0.9 lack the route.
-	return response.GetMayStop() || protocol.KindOf(err) == protocol.NotFound
+	return err == nil && response.GetMayStop()
 }

@@ -117,7 +117,7 @@ func (c *Client) checkJob(ctx context.Context, q *pb.PrefixCheckRequest) error {
 		var page pb.PrefixCheckAnswer
 		err := c.Ask(ctx, protocol.PathPrefixCheck, q, &page)
 		if protocol.KindOf(err) == protocol.NotFound {
-			return nil // The start says so if the job has no objects. During a rolling upgrade, a metaserver may lack the route.
+			return nil // The start says so if the job has no objects.
 		}
 		if err != nil || page.Next == nil {
 			return err

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 
-	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -53,9 +52,8 @@ func UndoJobFromWire(u *pb.UndoJob) *UndoJob {
 // WaitPrefix waits for the end. All was taken back if the job is done, its Kept and Copy.Failed are zero, and
 // Copy.Undo.IsLossless.
 //
-// It fails as RestorePrefix does, with ErrNotFound for an unknown sender, with ErrBeyondHorizon unless the bucket's versions
-// or its trash have recorded the senders since then, and with ErrUnsupported in a cluster that has no undo yet.
+// It fails as RestorePrefix does, with ErrNotFound for an unknown sender, and with ErrBeyondHorizon unless the bucket's
+// versions or its trash have recorded the senders since then.
 func (c *Client) UndoPrefix(ctx context.Context, bucket, prefix string, since Version, how Undo) (Version, error) {
-	job, err := c.copyPast(ctx, protocol.PathUndo, bucket, prefix, since, bucket, prefix, &pb.Restore{Undo: how.Snapshot, Who: how.Who})
-	return job, featurelevel.ExplainMissingUndo(err)
+	return c.copyPast(ctx, protocol.PathUndo, bucket, prefix, since, bucket, prefix, &pb.Restore{Undo: how.Snapshot, Who: how.Who})
 }

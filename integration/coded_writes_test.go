@@ -48,7 +48,7 @@ func newWritesBed(t *testing.T, code protocol.Code, cfg cluster.Config) *writesB
 	c, ctx := startCluster(t, cfg)
 	b := &writesBed{codedBed: &codedBed{random: chance.New(t), contents: map[string][]byte{}}}
 	b.connect(t, ctx, c)
-	// The bucket exists only through this inline object. The released gateway serves no created bucket.
+	// The bucket exists only through this inline object.
 	b.put(codedBucket, "0", []byte("inline"))
 	setCode(t, ctx, b.sdk, codedBucket, code)
 	b.runCommand("bucket", "set", codedBucket, "--code-writes", "on")

@@ -103,11 +103,6 @@ func TestMigrationWaitsUntilAMemberIsRemoved(t *testing.T) {
 	if u := g.status().GetUpgrade(); u.GetState() != pb.Upgrade_MIGRATING {
 		t.Errorf("the upgrade is %v", u)
 	}
-	var list pb.MemberListAnswer
-	g.mustCall(protocol.PathMemberList, &pb.MemberListRequest{}, &list)
-	if !list.GetAccessFlags().GetAcceptsPlain() {
-		t.Errorf("release 0.9 would not learn the flags that the row lacks: %v", &list)
-	}
 	g.expectRefusal(protocol.PathSessionOpen, &pb.SessionOpenRequest{}, "once it is migrated")
 	if _, err := g.lookupAtLeader("old"); err != nil {
 		t.Errorf("a read fails: %v", err)

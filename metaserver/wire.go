@@ -99,7 +99,7 @@ func (s *Server) wire() {
 		Ended: s.dispatcher.WakeLoops, AwaitUnreference: s.dispatcher.AwaitUnreference, Work: s.dispatcher, Members: admin.NewMembership(ports),
 		ProposeInBreakGlassMode: s.replica.ProposeInBreakGlassMode, ViewAsFollower: s.replica.ViewAsFollower,
 		Sealer: s.secrets.Sealer, Open: s.cfg.trust == nil || s.cfg.Insecure, RequireKeys: s.cfg.RequireKeys, MinIOAccess: s.cfg.MinIOAccess,
-		AccessFlags: s.cfg.accessFlags(), WhyBehind: s.whyBehind, Metrics: api.NewMetrics(s.registry), Logger: s.cfg.Logger,
+		WhyBehind: s.whyBehind, Metrics: api.NewMetrics(s.registry), Logger: s.cfg.Logger,
 		Now: s.cfg.now, Clock: s.askClock, Release: s.askRelease, Repairs: s.askRepairs, PlanUpgrade: s.dispatcher.PlanUpgrade, BackupEvery: s.cfg.BackupEvery,
 		Device: device.Of(s.cfg.Dir), Users: s.dispatcher.Users(), Webhooks: s.dispatcher.Notifier(), BackupFailure: s.dispatcher.Backups().WhyGarbageWaits,
 		CountLostBackupBlocks: s.dispatcher.Backups().CountLostBlocks,

@@ -17,8 +17,6 @@ import (
 // A drain moves the blocks of a working disk to the node's other disks (move.go). Only the flag file is stored: after a
 // restart, a new pass finds out what is left. A drained disk is removed by taking its id out of every marker. Its own
 // marker comes first, and is the commit point: Open leaves out a disk whose marker does not list it.
-//
-// Release 0.9 ignores the flag file, and takes a removed disk back as an empty one by rewriting its marker.
 
 const (
 	nameDraining = dirData + "/ashlar-draining"

@@ -81,8 +81,7 @@ func (s *Store) Manifest(ctx context.Context, slot int) ([]byte, error) {
 	return text, err
 }
 
-// unreadableManifest is error text that clients match, so it must not change. The error kind stays NotFound, because
-// release 0.9 expects that kind.
+// unreadableManifest is error text that clients match, together with the kind NotFound, so neither may change.
 const unreadableManifest = "cannot read the manifest in slot"
 
 // IsUnreadableManifest reports whether an error of Manifest is about a file that cannot be read, and not about an empty slot.

@@ -54,7 +54,7 @@ func (s *store) putMany() {
 }
 
 func TestCrashedClusterIsMigrated(t *testing.T) {
-	for _, release := range []string{cluster.SecondRelease, cluster.FifthRelease, cluster.EighthRelease} {
+	for _, release := range []string{cluster.SecondRelease, cluster.FifthRelease, cluster.NinthRelease} {
 		t.Run(release, func(t *testing.T) {
 			s := startOld(t, release)
 			hasMany := release == cluster.SecondRelease
@@ -128,7 +128,7 @@ func TestMigrationGoesOnWithoutALostMetaserver(t *testing.T) {
 }
 
 func TestOldBlockserverDelaysTheMigrationAndThenCountsAsDown(t *testing.T) {
-	s := startOld(t, cluster.EighthRelease)
+	s := startOld(t, cluster.NinthRelease)
 	forgotten := s.Block[2]
 	for _, m := range append(s.Meta[:3:3], s.Block[:2]...) {
 		m.Kill()

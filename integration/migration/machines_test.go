@@ -84,7 +84,7 @@ func TestThreeMachinesAreMigrated(t *testing.T) {
 
 func TestMachineWithALostDiskIsMigrated(t *testing.T) {
 	tier.Need(t, tier.Full)
-	m := server.NewMachine(t, cluster.BuildReleased(t, t.Context(), cluster.EighthRelease), nil)
+	m := server.NewMachine(t, cluster.BuildReleased(t, t.Context(), cluster.NinthRelease), nil)
 	first := m.Start("a", "b", "c")
 	c := m.S3(first, first.Key())
 	load := server.NewLoad(t, c)

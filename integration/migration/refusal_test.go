@@ -38,7 +38,7 @@ func (s *store) checkRefusedBesideOld() {
 }
 
 func TestRollingUpgradeFromAnOldReleaseIsRefused(t *testing.T) {
-	for _, release := range []string{cluster.SecondRelease, cluster.EighthRelease} {
+	for _, release := range []string{cluster.SecondRelease, cluster.NinthRelease} {
 		t.Run(release, func(t *testing.T) {
 			s := startOld(t, release)
 			s.checkRefusedBesideOld()
@@ -58,7 +58,7 @@ func TestRollingUpgradeFromAnOldReleaseIsRefused(t *testing.T) {
 // The refusal names two ways on from a previous release whose own upgrade is not finalized. Both must work.
 func TestUnfinalizedPreviousRelease(t *testing.T) {
 	begin := func(t *testing.T) (s *store, previous string) {
-		s = startOld(t, cluster.EighthRelease)
+		s = startOld(t, cluster.NinthRelease)
 		previous = cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
 		s.killAll()
 		s.start(previous, s.Members()...)

@@ -27,7 +27,7 @@ func (s *store) restore(backup string) {
 
 // The file of 0.1 is a stream of format 1, and the later ones have format 2.
 func TestBackupFileIsRestored(t *testing.T) {
-	for _, release := range []string{cluster.FirstRelease, cluster.SecondRelease, cluster.FifthRelease, cluster.EighthRelease} {
+	for _, release := range []string{cluster.FirstRelease, cluster.SecondRelease, cluster.FifthRelease, cluster.NinthRelease} {
 		t.Run(release, func(t *testing.T) {
 			s := startOld(t, release)
 			backup := filepath.Join(t.TempDir(), "backup")
@@ -37,9 +37,9 @@ func TestBackupFileIsRestored(t *testing.T) {
 	}
 }
 
-// 0.5 stores a backup as one stream of format 2, and 0.8 as the parts of format 3.
+// 0.5 stores a backup as one stream of format 2, and 0.9 as the parts of format 3.
 func TestBackupInBlocksIsRestored(t *testing.T) {
-	for _, release := range []string{cluster.FifthRelease, cluster.EighthRelease} {
+	for _, release := range []string{cluster.FifthRelease, cluster.NinthRelease} {
 		t.Run(release, func(t *testing.T) {
 			s := startOld(t, release)
 			s.run(s.old, "cluster", "backup", "--into-blocks")
@@ -56,7 +56,7 @@ func TestBackupInBlocksIsRestored(t *testing.T) {
 }
 
 func TestExportIsRestoredAndContinued(t *testing.T) {
-	for release, format := range map[string]string{cluster.FifthRelease: "1", cluster.EighthRelease: "2"} {
+	for release, format := range map[string]string{cluster.FifthRelease: "1", cluster.NinthRelease: "2"} {
 		t.Run(release, func(t *testing.T) {
 			s := startOld(t, release)
 			target := t.TempDir()

@@ -238,7 +238,7 @@ func (m *Machine) JoinWords() []string {
 // ParseJoinLine returns the arguments --join and --token for the line that `ashlar token create --machine` prints.
 func ParseJoinLine(line string) []string {
 	words := strings.Fields(line)
-	if slices.Contains(words, "--token") { // as the last release prints it
+	if slices.Contains(words, "--token") { // as releases before 0.10 print it
 		return words[len(words)-4:]
 	}
 	return []string{"--join", words[len(words)-1], "--token", strings.TrimPrefix(words[0], "ASHLAR_SERVER_TOKEN=")}

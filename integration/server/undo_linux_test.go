@@ -63,32 +63,28 @@ func TestUndoOutlastsItsLeader(t *testing.T) {
 	expect(t, v.Run("audit", "--kind", "restore"), "undoes the changes of laptop")
 }
 
-// The last release would ignore the senders, and restore everything.
-func TestUndoIsRefusedUntilSendersAreRecorded(t *testing.T) {
+// Release 0.9 has recorded no senders, so an undo of its time would miss their changes.
+func TestUndoReachesBackOnlyToTheMigration(t *testing.T) {
 	m := newMachines(t, "one")[0]
-	released := cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
+	released := cluster.BuildReleased(t, t.Context(), cluster.NinthRelease)
 	t.Parallel()
 	must(t, os.WriteFile(filepath.Join(m.Dir, "file"), []byte("content"), 0o600))
 	put := func(name string) (version string) {
 		m.Run("put", "file", "photos/"+name)
 		return findMatch(t, m.Run("stat", "photos/"+name), `(?m)^version +(\S+)`)
 	}
-	who := "anybody"
+	var who string
 	undo := func(since string) []string { return []string{"undo", "photos", "--who", who, "--since", since} }
 	m.SetBinary(released)
 	m.Start("disk")
 	m.Run("bucket", "create", "photos", "--trash", "7d")
 	early := put("first")
 	put("second")
-	m.SetBinary(ashlar)
-	expectFailure(m, "has no undo", undo(early)...)
-
 	m.Stop()
+
+	m.SetBinary(ashlar)
 	m.Start("disk")
 	awaitUpgrade(m, "pending")
-	expectFailure(m, "finalize", undo(early)...)
-
-	awaitPrinted(m, "cannot go back", "cluster", "upgrade", "finalize")
 	late := put("third")
 	put("fourth")
 	who = findMatch(t, m.Run("stat", "photos/fourth"), `(?m)^stored by +(\S+)`)

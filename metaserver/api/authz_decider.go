@@ -36,8 +36,6 @@ type decider struct {
 	// deleted temporarily holds the former access rules of a deleted bucket, to authorize access to its trash or
 	// history (authz_deletedbucket.go).
 	deleted deletedRules
-	// seesAttributes is set if a lookup returns tags and ACLs without authorizing them separately.
-	seesAttributes bool
 	// hidesUsage is set if a reservation of quota is authorized for the bucket, but not for the object that it names.
 	hidesUsage bool
 	// changesExportSnapshot is set if the request creates or deletes the snapshot of an export.

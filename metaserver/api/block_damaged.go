@@ -44,7 +44,7 @@ func (a *API) damaged(ctx context.Context, q *pb.DamagedRequest) (*pb.DamagedAns
 			outage.Note(n.GetNode(), seen.Reachable, seen.BadDisks > 0)
 		}
 	}
-	answer := &pb.DamagedAnswer{Next: q.GetAfter(), KnowsOptions: true}
+	answer := &pb.DamagedAnswer{Next: q.GetAfter()}
 	for answer.RowsScanned < damagedScan && len(answer.Objects)+len(answer.Blocks) < maxHolders {
 		page, err := read(ctx, a, level, nil, answer.Next, func(r state.Reader, after []byte) (*pb.DamagedAnswer, error) {
 			return state.FindDamage(r, &pb.DamagedRequest{After: after, Blocks: q.GetBlocks(), Without: q.GetWithout()}, outage, damagedPage)

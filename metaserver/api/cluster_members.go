@@ -35,7 +35,7 @@ func (a *API) memberList(ctx context.Context, q *pb.MemberListRequest) (*pb.Memb
 		return nil, err
 	}
 	ans := &pb.MemberListAnswer{Members: known.GetMembers(), AnsweredBy: a.cfg.Self, Device: a.cfg.Device, Release: release.Name()}
-	ans.SupportedLevel, ans.AccessFlags = state.FeatureLevel, a.cfg.AccessFlags
+	ans.SupportedLevel = state.FeatureLevel
 	ans.IsStopping = a.cfg.IsStopping()
 	if a.cfg.Repairs != nil && isOperator(ctx) {
 		ans.Repairs = a.cfg.Repairs(ctx, a.cfg.Self, "")

@@ -111,7 +111,7 @@ func (d *decider) requireCopyPast(q *pb.CopyPastRequest) error {
 		return d.require(requests[len(source):]...)
 	}
 	isUndo := len(q.Restore.GetWho()) > 0
-	q.Restore.AnyOwner = isUndo && d.seesAllSenders() // The command of a restore must stay as release 0.9 knows it.
+	q.Restore.AnyOwner = isUndo && d.seesAllSenders()
 	return d.inPast(q.GetBucket(), q.GetAt(), func() error { return d.requirePastJob(q.GetBucket(), isUndo, requests) })
 }
 

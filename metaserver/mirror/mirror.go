@@ -5,7 +5,7 @@ package mirror
 import (
 	"slices"
 
-	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -14,7 +14,8 @@ import (
 // machine has all votes, a second one has a metaserver, and the layout puts each block on both. s must say who votes.
 func Describe(s *pb.ClusterStatus) *pb.MirrorStatus {
 	first, second := findMachines(s)
-	if second == nil || s.GetFeatureLevel() < state.MirrorLevel || s.GetRedundancy() < 2 || !placesOnBoth(s, first, second.GetMachine()) {
+	isMigrated := s.GetFeatureLevel() >= featurelevel.Floor
+	if second == nil || !isMigrated || s.GetRedundancy() < 2 || !placesOnBoth(s, first, second.GetMachine()) {
 		return nil
 	}
 	m := &pb.MirrorStatus{State: pb.MirrorState_MIRROR_STATE_CATCHING_UP, Machine: second.GetMachine(), Member: second.GetId()}

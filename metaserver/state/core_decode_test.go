@@ -62,7 +62,7 @@ func (r releasedFields) has(m protoreflect.Message, n protowire.Number) bool {
 // storedWhole lists the fields that a release copies into rows, with all that is unknown in them.
 var storedWhole = []protoreflect.FullName{
 	"ashlar.record.v1.PutKey.grants", "ashlar.record.v1.EmptyTrash.next_version", "ashlar.record.v1.ImportKey.grants", "ashlar.record.v1.Expire.cursor",
-	"ashlar.record.v1.PutStandbyKey.row",
+	"ashlar.record.v1.PutStandbyKey.row", "ashlar.record.v1.PutKey.bindings", "ashlar.record.v1.ImportKey.bindings", "ashlar.record.v1.BindKey.bindings",
 }
 
 // laterFields counts the fields that such messages have got all the same. TestLevel4StoresLimitAsUnknown and
@@ -142,6 +142,15 @@ func TestLevel4StoresLimitAsUnknown(t *testing.T) {
 		}
 		if list, err := state.ListStandbyKeys(b.table, &pb.KeyStandbyListRequest{}); err != nil || len(list.Keys) != 1 {
 			t.Errorf("with %x: listed %v, %v", unknown, list, err)
+		}
+	}
+}
+
+// The release of level 10 stores a key's bindings with their unknown fields. So this build must not know more of them.
+func TestLevel10StoresBindingsWhole(t *testing.T) {
+	for _, m := range []proto.Message{&pb.Bindings{}, &pb.Binding{}} {
+		if d := m.ProtoReflect().Descriptor(); d.Fields().Len() != len(readReleasedFields(t, 10)[d.Name()]) {
+			t.Errorf("%s has a new field", d.Name())
 		}
 	}
 }
@@ -238,30 +247,14 @@ func fillField(m protoreflect.Message, f protoreflect.FieldDescriptor, depth int
 func TestLevelsIgnoreLaterFields(t *testing.T) {
 	tier.Need(t, tier.CI)
 	t.Run("level 1", func(t *testing.T) { testIgnoresLaterFields(t, 1, allSamples()) })
-	t.Run("level 2", func(t *testing.T) { testIgnoresLaterFields(t, 2, samplesAt(2, sampleLevel2())) })
 	t.Run("level 1 under a leader that knows level 2", func(t *testing.T) { testIgnoresLaterFields(t, 2, samplesAt(1, sampleLevel2())) })
-	t.Run("level 3", func(t *testing.T) { testIgnoresLaterFields(t, 3, samplesAt(3, sampleLevel2(), sampleLevel3())) })
-	t.Run("level 4", func(t *testing.T) {
-		testIgnoresLaterFields(t, 4, samplesAt(4, sampleLevel2(), sampleLevel3(), sampleLevel4()))
-	})
-	t.Run("level 5", func(t *testing.T) {
-		testIgnoresLaterFields(t, 5, samplesAt(5, sampleLevel2(), sampleLevel3(), sampleLevel4(), sampleLevel5()))
-	})
-	t.Run("level 6", func(t *testing.T) {
-		testIgnoresLaterFields(t, 6, samplesAt(6, sampleLevel2(), sampleLevel3(), sampleLevel4(), sampleLevel5(), sampleLevel6()))
-	})
-	t.Run("level 7", func(t *testing.T) {
-		testIgnoresLaterFields(t, 7, samplesAt(7, sampleLevel2(), sampleLevel3(), sampleLevel4(), sampleLevel5(), sampleLevel6(), sampleLevel7()))
-	})
-	t.Run("level 8", func(t *testing.T) {
-		testIgnoresLaterFields(t, 8, samplesAt(8, sampleLevel2(), sampleLevel3(), sampleLevel4(), sampleLevel5(), sampleLevel6(), sampleLevel7(), sampleLevel8()))
-	})
-	t.Run("level 9", func(t *testing.T) {
-		later := [][]*record.Command{
-			sampleLevel2(), sampleLevel3(), sampleLevel4(), sampleLevel5(), sampleLevel6(), sampleLevel7(), sampleLevel8(), sampleLevel9(),
-		}
-		testIgnoresLaterFields(t, 9, samplesAt(9, later...))
-	})
+	later := [][]*record.Command{
+		sampleLevel2(), sampleLevel3(), sampleLevel4(), sampleLevel5(), sampleLevel6(), sampleLevel7(), sampleLevel8(), sampleLevel9(),
+		sampleLevel10(),
+	}
+	for level := uint32(2); level < state.FeatureLevel; level++ {
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) { testIgnoresLaterFields(t, level, samplesAt(level, later[:level-1]...)) })
+	}
 }
 
 // testIgnoresLaterFields adds fields that the release of a level does not know to the samples.

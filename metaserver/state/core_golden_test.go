@@ -281,14 +281,14 @@ func TestGoldenEstimates(t *testing.T) {
 func TestSampleCommandsAreAll(t *testing.T) {
 	oneof := (&record.Command{}).ProtoReflect().Descriptor().Oneofs().ByName("body")
 	kinds := map[string]bool{}
-	for _, c := range slices.Concat(allSamples(), sampleLevel2(), sampleLevel3(), sampleLevel4(), sampleLevel5(), sampleLevel6(), sampleLevel7(), sampleLevel8(), sampleBindings(), sampleMirror(), sampleUndo()) {
+	for _, c := range slices.Concat(allSamples(), sampleLevel2(), sampleLevel3(), sampleLevel4(), sampleLevel5(), sampleLevel6(), sampleLevel7(), sampleLevel8(), sampleLevel10()) {
 		kinds[fmt.Sprintf("%T", c.Body)] = true
 	}
 	if len(kinds) != oneof.Fields().Len() {
 		t.Fatalf("samples of %d kinds for %d commands", len(kinds), oneof.Fields().Len())
 	}
 	names := map[string]bool{}
-	for _, c := range slices.Concat(allSamples(), sampleLevel2(), sampleLevel3(), sampleLevel4(), sampleLevel5(), sampleLevel6(), sampleLevel7(), sampleLevel8(), sampleBindings(), sampleMirror(), sampleUndo()) {
+	for _, c := range slices.Concat(allSamples(), sampleLevel2(), sampleLevel3(), sampleLevel4(), sampleLevel5(), sampleLevel6(), sampleLevel7(), sampleLevel8(), sampleLevel10()) {
 		if err := protocol.AsError(validate(c)); err != nil {
 			t.Errorf("%T: %v", c.Body, err)
 		}

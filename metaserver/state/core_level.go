@@ -111,15 +111,16 @@ import (
 //	   the audit rows of new and changed keys list their rights (identity_keys.go)
 //	   an imported noncurrent version is hidden until the next one arrives (import_provisional.go)
 //	   existing objects get a higher replication factor of their bucket (stripe_convert.go, stripe_convertsearch.go)
-const FeatureLevel = 10
+//	11 a member that does not support it is refused, as at every level
+const FeatureLevel = 11
 
 // Level returns the current feature level; 0 before Bootstrap.
 func (m *Machine) Level() uint32 { return m.cluster.Settings.GetFeatureLevel() }
 
-// level returns the current feature level. A command that changed with level 10 has this
+// level returns the current feature level. A command that changed with level 11 has this
 // form:
 //
-//	if a.level() >= 10 { ... }
+//	if a.level() >= 11 { ... }
 //
 // Below the new feature level, a command must behave exactly as in older builds. decodeCommands hides newer message
 // fields at lower levels, so such a field needs no level check. A new field of Command itself, a new enum value and a

@@ -1049,7 +1049,7 @@ type AuditAnswer struct {
 	// The version of the oldest row that is still kept.
 	Oldest  *Version `protobuf:"bytes,5,opt,name=oldest,proto3" json:"oldest,omitempty"`
 	Version *Version `protobuf:"bytes,6,opt,name=version,proto3" json:"version,omitempty"`
-	// Always set. Without it, release 0.9 applies prefix, who and the times itself.
+	// Always set. Nothing tells an old command from a new one, and without it, an old one would filter the rows again.
 	Filtered bool `protobuf:"varint,1120,opt,name=filtered,proto3" json:"filtered,omitempty"`
 	// The time of the oldest row.
 	OldestUnixMs int64 `protobuf:"varint,1121,opt,name=oldest_unix_ms,json=oldestUnixMs,proto3" json:"oldest_unix_ms,omitempty"`

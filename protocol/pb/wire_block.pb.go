@@ -708,7 +708,7 @@ type DamagedAnswer struct {
 	Next        []byte          `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
 	RowsScanned uint64          `protobuf:"varint,3,opt,name=rows_scanned,json=rowsScanned,proto3" json:"rows_scanned,omitempty"`
 	Blocks      []*DamagedBlock `protobuf:"bytes,250,rep,name=blocks,proto3" json:"blocks,omitempty"`
-	// Always set. Release 0.9 refuses a response without it.
+	// No longer set.
 	KnowsOptions  bool `protobuf:"varint,251,opt,name=knows_options,json=knowsOptions,proto3" json:"knows_options,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

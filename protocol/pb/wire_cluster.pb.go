@@ -1062,13 +1062,13 @@ type ClusterStatus struct {
 	NewBuckets  *NewBuckets  `protobuf:"bytes,340,opt,name=new_buckets,json=newBuckets,proto3" json:"new_buckets,omitempty"`
 	WrongParity *WrongParity `protobuf:"bytes,341,opt,name=wrong_parity,json=wrongParity,proto3" json:"wrong_parity,omitempty"`
 	Upgrade     *Upgrade     `protobuf:"bytes,900,opt,name=upgrade,proto3" json:"upgrade,omitempty"`
-	// The highest feature level of the responding metaserver's release. Release 0.9 and earlier ones leave it out.
+	// The highest feature level of the responding metaserver's release. Releases before 0.10 leave it out.
 	SupportedLevel uint32 `protobuf:"varint,1300,opt,name=supported_level,json=supportedLevel,proto3" json:"supported_level,omitempty"`
 	// What the responding metaserver enforces.
 	AccessRules *AccessRules `protobuf:"bytes,1000,opt,name=access_rules,json=accessRules,proto3" json:"access_rules,omitempty"`
 	// That of the request.
 	Padding []byte `protobuf:"bytes,1086,opt,name=padding,proto3" json:"padding,omitempty"`
-	// From feature level 10 on; set only for two machines of `ashlar server`.
+	// Set only for two machines of `ashlar server`.
 	Mirror        *MirrorStatus `protobuf:"bytes,1360,opt,name=mirror,proto3" json:"mirror,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1633,7 +1633,7 @@ func (x *AccessFlags) GetAcceptsPlain() bool {
 type Upgrade struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	State Upgrade_State          `protobuf:"varint,1,opt,name=state,proto3,enum=ashlar.v1.Upgrade_State" json:"state,omitempty"`
-	// Such as "0.9".
+	// Such as "0.10".
 	PreviousRelease string `protobuf:"bytes,2,opt,name=previous_release,json=previousRelease,proto3" json:"previous_release,omitempty"`
 	// While PENDING: the counted time that is left of the week. Absent if the week has not begun.
 	LeftMs *uint64 `protobuf:"varint,3,opt,name=left_ms,json=leftMs,proto3,oneof" json:"left_ms,omitempty"`
@@ -2053,7 +2053,7 @@ type MemberListAnswer struct {
 	SupportedLevel uint32 `protobuf:"varint,900,opt,name=supported_level,json=supportedLevel,proto3" json:"supported_level,omitempty"`
 	// The latest repairs of the responding metaserver's files, the oldest first. Only operators and servers get them.
 	Repairs []*MetadataRepair `protobuf:"bytes,950,rep,name=repairs,proto3" json:"repairs,omitempty"`
-	// Those of the responding metaserver. Release 0.9 asks for them while the row of a member has none.
+	// No longer set.
 	AccessFlags *AccessFlags `protobuf:"bytes,1000,opt,name=access_flags,json=accessFlags,proto3" json:"access_flags,omitempty"`
 	// As in BlockserverStatus, for the responding metaserver.
 	IsStopping    bool `protobuf:"varint,1260,opt,name=is_stopping,json=isStopping,proto3" json:"is_stopping,omitempty"`

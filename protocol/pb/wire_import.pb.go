@@ -86,7 +86,7 @@ type Import struct {
 	// version with another date for a missing one.
 	ModifiedUnixMs int64 `protobuf:"varint,2,opt,name=modified_unix_ms,json=modifiedUnixMs,proto3" json:"modified_unix_ms,omitempty"`
 	// If set, the newest version or delete marker of the name must have been put at this log
-	// version; zero: the name has none. Then there is no conflict. From feature level 10 on, the version that a
+	// version; zero: the name has none. Then there is no conflict. The version that a
 	// provisional delete marker hides satisfies it too.
 	After *Version `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
 	// Go on although this replaces, hides or changes an object that was written in this cluster.
@@ -97,7 +97,7 @@ type Import struct {
 	SourceUnixMs int64 `protobuf:"varint,1190,opt,name=source_unix_ms,json=sourceUnixMs,proto3" json:"source_unix_ms,omitempty"`
 	// For a new version or marker: lifecycle rules count the age that it had at the bucket's last source_unix_ms.
 	KeepsAge bool `protobuf:"varint,1191,opt,name=keeps_age,json=keepsAge,proto3" json:"keeps_age,omitempty"`
-	// For a new version: the source has a newer one. From feature level 10 on, the commit also hides it behind a
+	// For a new version: the source has a newer one. The commit also hides it behind a
 	// provisional delete marker, which the next imported version or marker of the name replaces.
 	Noncurrent    bool `protobuf:"varint,1192,opt,name=noncurrent,proto3" json:"noncurrent,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -103,7 +103,7 @@ type Grant struct {
 	// Empty: all buckets.
 	Bucket string `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	Prefix string `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// From feature level 10 on, as in access.Grant. A release that drops them allows no more.
+	// As in access.Grant. A release that drops them allows no more.
 	IsPlace       bool `protobuf:"varint,1330,opt,name=is_place,json=isPlace,proto3" json:"is_place,omitempty"`
 	IsStarred     bool `protobuf:"varint,1331,opt,name=is_starred,json=isStarred,proto3" json:"is_starred,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -993,7 +993,7 @@ type KeyListAnswer struct {
 	Keys    []*KeyInfo             `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
 	More    bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
 	Version *Version               `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
-	// For made_by: how many keys were skipped because their maker is not recorded. Release 0.9 needs it to be present.
+	// For made_by: how many keys were skipped because their maker is not recorded.
 	UnknownMakers *uint32 `protobuf:"varint,4,opt,name=unknown_makers,json=unknownMakers,proto3,oneof" json:"unknown_makers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1341,7 +1341,7 @@ type KeyTicketRequest struct {
 	// For an S3 request that may outlast its credentials: the ticket with which it began, and how long ago that was.
 	FirstTicket []byte `protobuf:"bytes,700,opt,name=first_ticket,json=firstTicket,proto3" json:"first_ticket,omitempty"`
 	RunningMs   uint64 `protobuf:"varint,701,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
-	// Gateways always set it. A leader of release 0.9 lists one without it as too old to report its load.
+	// Gateways always set it. One without it is too old to enforce rate limits, and is refused.
 	SupportsLoad  bool `protobuf:"varint,770,opt,name=supports_load,json=supportsLoad,proto3" json:"supports_load,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

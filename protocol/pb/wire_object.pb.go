@@ -1103,7 +1103,7 @@ type LookupAnswer struct {
 	Version *Version `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`
 	// A pass to each block, if that of the layout is not enough.
 	Passes [][]byte `protobuf:"bytes,8,rep,name=passes,proto3" json:"passes,omitempty"`
-	// As in the request. Release 0.9 checks it.
+	// As in the request.
 	At            *Version `protobuf:"bytes,80,opt,name=at,proto3" json:"at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1314,7 +1314,7 @@ type ListAnswer struct {
 	Version *Version `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
 	// Set if the page must not be taken for what the bucket has.
 	Gap *BucketGap `protobuf:"bytes,5,opt,name=gap,proto3" json:"gap,omitempty"`
-	// As in the request. Release 0.9 checks it.
+	// As in the request.
 	At            *Version `protobuf:"bytes,80,opt,name=at,proto3" json:"at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -975,7 +975,7 @@ type KeyPromoteRequest struct {
 	// Replace or revoke any key with this id, and accept a revoked id.
 	Overwrite bool `protobuf:"varint,3,opt,name=overwrite,proto3" json:"overwrite,omitempty"`
 	DryRun    bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	// From feature level 10 on: promote nothing, and only end the key's secret if the source has another one.
+	// Promote nothing, and only end the key's secret if the source has another one.
 	OnlyEndSecret bool `protobuf:"varint,1310,opt,name=only_end_secret,json=onlyEndSecret,proto3" json:"only_end_secret,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -42,8 +42,8 @@ const (
 	logEvery = 100_000
 )
 
-// pauses separate the passes. They never end, because a gateway of the previous release can still create a bucket in the
-// old format just after CreatesRows was set. A pass without work only reads the state.
+// pauses separate the passes. They never end, because an old gateway with an operator's rights can still create a bucket
+// in the old format. A pass without work only reads the state.
 var pauses = sleep.Backoff{First: 250 * time.Millisecond, Max: time.Minute}
 
 // Run adopts buckets while s is the leader, until ctx ends.

@@ -6,5 +6,5 @@ home: https://github.com/ashlar/ashlar
 keywords: [s3, object-storage]
 kubeVersion: ">=1.25.0-0"
 # `make dist` sets both versions.
-version: 0.10.0-dev
+version: 0.11.0-dev
 appVersion: latest

@@ -2,8 +2,8 @@
 // get, the test for a read-only file system, and the [Witness] of a machine's Raft log. The rule that allows such reads
 // is in docs/internals/reads.md, and package metaserver/replica applies it.
 //
-// A refused write is Unavailable, with a fixed beginning of its detail. It is no kind of its own, because clients of
-// release 0.9 would take an unknown kind as proof that none of their attempts has taken effect.
+// A refused write is Unavailable, with a fixed beginning of its detail. It is no kind of its own, because older
+// clients would take an unknown kind as proof that none of their attempts has taken effect.
 package readonly
 
 import (

@@ -7,8 +7,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// GrantFromPB converts a grant from a row or a message. It drops a flag that does not fit the grant. Release 0.9 logs and
-// stores the flags unread, so they must never decide whether a grant is valid.
+// GrantFromPB converts a grant from a row or a message. It drops a flag that does not fit the grant. Release 0.9 has logged
+// and stored the flags unread, so they must never decide whether a grant is valid.
 func GrantFromPB(g *pb.Grant) access.Grant {
 	grant := access.Grant{Verbs: access.Verbs(g.GetVerbs()), Bucket: g.GetBucket(), Prefix: g.GetPrefix()}
 	grant.IsStarred = g.GetIsStarred() && grant.Bucket != ""

@@ -59,7 +59,7 @@ type Hello struct {
 	// FeatureLevel is the cluster's feature level (which kinds of log entries are enabled), as this member has applied
 	// it.
 	FeatureLevel uint32 `json:"feature_level,omitempty"`
-	// SupportedLevel is the highest feature level of the member's release. Release 0.9 leaves it out.
+	// SupportedLevel is the highest feature level of the member's release. Releases before 0.10 leave it out.
 	SupportedLevel uint32 `json:"supported_level,omitempty"`
 	// Encrypted says that backup files have to be encrypted (state.IsEncrypted). RecoveryPublicKey is the public half of
 	// the recovery key, in hex; empty if the cluster has none. With FeatureLevel 0, Encrypted means that the member cannot tell.

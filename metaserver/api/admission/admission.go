@@ -26,7 +26,7 @@ func CheckNewNode(r state.Reader, c join.Candidate, caller netip.Addr) error {
 		}
 	}
 	err = CheckReachable(r, &pb.RegisterRequest{Address: c.Address}, caller)
-	// After InvalidArgument, a server of release 0.9 would ask again without its address.
+	// A joining server would blame InvalidArgument on its token.
 	if protocol.KindOf(err) == protocol.InvalidArgument {
 		return protocol.Errorf(protocol.PreconditionFailed, "%s", protocol.AsError(err).Detail)
 	}

@@ -88,31 +88,3 @@ func TestRebindingIsForOneBucket(t *testing.T) {
 	q.Rebind = []string{"fotos"}
 	w.want(protocol.InvalidArgument, errOf(w.cfg.Keys.Import(w.operator, q)))
 }
-
-func TestGrantsBelowLevel10(t *testing.T) {
-	w := newWorldAt(t, 9)
-	place := []*pb.Grant{{Verbs: uint32(access.Read), Bucket: "docs", Prefix: "app/", IsPlace: true}}
-	for _, err := range []error{
-		errOf(w.Put(w.operator, &pb.IdentityPutRequest{Identity: &pb.Identity{Kind: pb.IdentityKind_IDENTITY_KIND_USER, Name: "ann", Grants: place}})),
-		errOf(w.cfg.Keys.Create(w.operator, &pb.KeyCreateRequest{Grants: place})),
-		errOf(w.cfg.Keys.Import(w.operator, &pb.KeyImportRequest{Id: "app", Secret: "a long secret", Grants: place})),
-	} {
-		w.want(protocol.Unsupported, err)
-		for _, step := range []string{"read:docs/app*", "read:docs/app/", "finalize"} {
-			if !strings.Contains(err.Error(), step) {
-				t.Errorf("%v does not name %s", err, step)
-			}
-		}
-	}
-	stored := &record.ImportKey{Id: "stored", Grants: place, Sealed: []byte("sealed")}
-	w.ok(w.cfg.Propose(w.operator, &record.Command{Body: &record.Command_ImportKey{ImportKey: stored}}))
-	w.ok(w.cfg.Keys.Import(w.operator, &pb.KeyImportRequest{Id: "stored", Name: "renamed", Grants: place, Update: true}))
-
-	starred := []*pb.Grant{{Verbs: uint32(access.Read), Bucket: "docs", Prefix: "app", IsStarred: true}}
-	for _, isFirst := range []bool{true, false} {
-		ans, err := w.cfg.Keys.Import(w.operator, &pb.KeyImportRequest{Id: "app", Secret: "a long secret", Grants: starred})
-		if err != nil || ans.Changed != isFirst || ans.Key.Grants[0].IsStarred {
-			t.Errorf("the import gives %v: %v", ans, err)
-		}
-	}
-}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/internal/security/securerandom"
-	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -145,9 +144,6 @@ func (v *Verbs) checkPut(m manager, r state.Reader, q *pb.IdentityPutRequest, pu
 	}
 	cluster, err := state.ClusterRow(r)
 	if err != nil {
-		return err
-	}
-	if x.Grants, err = keys.FitGrants(cluster, x.Grants, old.GetGrants()); err != nil {
 		return err
 	}
 	if old.Identity == nil && !m.isOperator {

@@ -33,9 +33,7 @@ type world struct {
 
 type senderKey struct{}
 
-func newWorld(t *testing.T) *world { return newWorldAt(t, state.FeatureLevel) }
-
-func newWorldAt(t *testing.T, level uint32) *world {
+func newWorld(t *testing.T) *world {
 	w := &world{T: t, table: table.NewMemory()}
 	machine, err := state.Open(w.table)
 	w.want(0, err)
@@ -64,7 +62,7 @@ func newWorldAt(t *testing.T, level uint32) *world {
 	w.Verbs = New(Config{Config: cfg, Keys: keys.New(cfg), Sender: func(ctx context.Context) access.Principal { return ctx.Value(senderKey{}).(access.Principal) }})
 	w.operator, w.acme, w.rival = w.as("ashlar", access.Admin), w.as("acme", access.Identity), w.as("rival", access.Identity)
 	w.ok(cfg.Propose(w.operator, &record.Command{Body: &record.Command_Bootstrap{Bootstrap: &record.Bootstrap{
-		Cluster: []byte("cluster of users"), Settings: &record.Settings{Redundancy: 1, Quorum: 1, FeatureLevel: level},
+		Cluster: []byte("cluster of users"), Settings: &record.Settings{Redundancy: 1, Quorum: 1, FeatureLevel: state.FeatureLevel},
 	}}}))
 	t.Cleanup(func() { w.want(0, state.Check(w.table)) })
 	return w

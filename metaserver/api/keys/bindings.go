@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -16,12 +17,9 @@ import (
 
 // This file binds the buckets that keys name to their owners (state/key_bindings.go).
 
-// prepareNew checks the grants of a new key against the feature level, and gives it its bindings.
+// prepareNew gives a new key its bindings.
 func (v *Verbs) prepareNew(ctx context.Context, put *record.PutKey) error {
 	return v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, cluster *record.Cluster, _ state.KeyTimes) (err error) {
-		if put.Grants, err = FitGrants(cluster, put.Grants, nil); err != nil {
-			return err
-		}
 		put.Bindings, err = state.FindBindings(r, cluster, put.Id, put, nil)
 		return err
 	})
@@ -54,7 +52,7 @@ func (v *Verbs) BindOld(ctx context.Context, log *slog.Logger) (isDone bool, err
 		var commands []*record.BindKey
 		err := v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, cluster *record.Cluster, _ state.KeyTimes) (err error) {
 			var page []state.ClientKey
-			if isDone = cluster.GetSettings().GetFeatureLevel() >= 10; !isDone {
+			if isDone = cluster.GetSettings().GetFeatureLevel() >= featurelevel.Floor; !isDone { // The store is being migrated.
 				return nil
 			}
 			if page, more, err = state.ListKeysIf(r, after, protocol.MaxListPage, state.ClientKey.NeedsBindings); err != nil {

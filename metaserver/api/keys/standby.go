@@ -239,7 +239,7 @@ func (v *Verbs) planPromotion(
 		Id: theirs.Id, Name: theirs.Name, Grants: theirs.Grants, Owner: theirs.Owner, Policy: theirs.Policy, Sealed: row.Sealed,
 		UserId: userID, SelfMade: theirs.SelfMade, Inactive: theirs.Inactive, SetsEnd: true, IfVersion: own.Version, Revive: q.GetOverwrite(),
 	}
-	if put.Bindings = theirs.Bindings; put.Bindings == nil { // The source is below feature level 10.
+	if put.Bindings = theirs.Bindings; put.Bindings == nil { // It was copied before the source had bound it.
 		old := own.Key
 		if !exists {
 			old = &record.Key{Grants: put.Grants, Owner: put.Owner, Policy: put.Policy}

@@ -15,7 +15,7 @@ import (
 // runs have expired, or the operator has accepted the loss. The operator does that in the cluster's record, and the next
 // run notes it in the manifest. So a missing record, or that of another disk at the same path, accepts nothing.
 
-// isAccepted reports whether the operator has accepted a loss that this run has found. Release 0.9 has noted no run.
+// isAccepted reports whether the operator has accepted a loss that this run has found. Old manifests name no run.
 func (m *manifest) isAccepted(lostIn int64) bool { return m.AcceptedRun > 0 && lostIn <= m.AcceptedRun }
 
 // updateLosses changes the manifest in memory, for the next commit.

@@ -105,10 +105,6 @@ func (e *endedAccess) disable(ctx context.Context, own *pb.Identity) error {
 	if standby == nil { // Copying it has failed, which the run reports.
 		return nil
 	}
-	if !isPrincipal(own) && e.targetLevel < 10 { // The promotion of release 0.9 would not enable it.
-		e.stillInForce = append(e.stillInForce, identities.Title(own))
-		return nil
-	}
 	unsent, err := e.findUnsent()
 	if err != nil {
 		return err

@@ -214,16 +214,11 @@ func testUnfinishedDisabling(s *sites) {
 	}
 
 	setDisabled(b, uncopied.user, true)
-	setDisabled(b, uncopied.group, true)
 	k := copyOnly()
 	delete(k.copied, uncopied.user.GetId()) // as after a failed fetch
-	k.targetLevel = 9
 	s.must(k.followEnds(ctx, rejoined))
 	if s.findIdentity(a, uncopied.user).GetDisabled() {
 		s.Error("a user is disabled without a record")
-	}
-	if s.findIdentity(a, uncopied.group).GetDisabled() || strings.Join(k.stillInForce, ", ") != `group "uncopied"` {
-		s.Errorf("below level 10, a group is disabled or not reported: %q", k.stillInForce)
 	}
 
 	// interrupt stops disable at its write of the identity.

@@ -32,8 +32,6 @@ type keyCopy struct {
 	// stored has the standby keys by id. Keys that the source still has are removed from the map.
 	stored map[string]*pb.StandbyKey
 	source protocol.ID
-	// targetLevel is the target's feature level.
-	targetLevel uint32
 	// current has the source's keys whose standby keys are up to date. A promotion would activate them.
 	current []*pb.KeyInfo
 	omitted omissions
@@ -57,11 +55,6 @@ func (r *replicator) copyKeys(ctx context.Context, source following) (k *keyCopy
 	if k.stored, err = readStandbyKeys(ctx, r.Target); err != nil {
 		return k, err
 	}
-	status, err := r.Target.Status(ctx)
-	if err != nil {
-		return k, err
-	}
-	k.targetLevel = status.GetFeatureLevel()
 	var keys []*pb.KeyInfo
 	if err := listKeys(ctx, k.askSource, func(key *pb.KeyInfo) { keys = append(keys, key) }); err != nil {
 		return k, err
@@ -197,9 +190,8 @@ func (k *keyCopy) copyKey(ctx context.Context, key *pb.KeyInfo) error {
 // user is renamed, and when it gets its first bindings.
 func (k *keyCopy) isUpToDate(stored *pb.StandbyKey, key *pb.KeyInfo) bool {
 	own := stored.GetKey()
-	lacksBindings := k.targetLevel >= 10 && !proto.Equal(own.GetBindings(), key.GetBindings())
-	return bytes.Equal(stored.GetSource(), k.source[:]) && own.GetUser() == key.GetUser() && !lacksBindings &&
-		pbversion.From(own.GetVersion()) == pbversion.From(key.GetVersion())
+	return bytes.Equal(stored.GetSource(), k.source[:]) && own.GetUser() == key.GetUser() &&
+		proto.Equal(own.GetBindings(), key.GetBindings()) && pbversion.From(own.GetVersion()) == pbversion.From(key.GetVersion())
 }
 
 func (k *keyCopy) store(ctx context.Context, s *pb.StandbyKey, secret string) error {
@@ -264,7 +256,7 @@ func (k *keyCopy) endSecrets(ctx context.Context, valid map[string]*pb.KeyInfo, 
 		keepsOldSecret := key.GetOldSecretEndsUnixMs() != 0 && !key.GetInactive()
 		return valid[key.GetId()] == nil || keepsOldSecret || k.isChecked(key)
 	})
-	if rejoined.IsZero() || len(unchecked) == 0 || k.targetLevel < 10 { // An older leader would promote the keys.
+	if rejoined.IsZero() || len(unchecked) == 0 {
 		return nil
 	}
 	unsent, err := findUnsentKeys(ctx, k.Target)

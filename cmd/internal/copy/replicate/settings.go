@@ -131,9 +131,7 @@ func (b *bucket) followSettings(ctx context.Context) error {
 	if change.Owner != nil && !b.DryRun {
 		b.log.Info("the bucket gets the owner that it has at the source", "owner", cmp.Or(source.Owner, protocol.DefaultOwner))
 	}
-	if err := b.endOutdated(ctx, &change, source, target.Bucket, next); err != nil {
-		return err
-	}
+	b.endOutdated(&change, source, target.Bucket, next)
 	servesDraft := wouldServeDraft(source.Bucket, target.Bucket)
 	if servesDraft && carry.Website.Has(target.Bucket) && isShared(next, carry.Website, target.Bucket) { // since an earlier failover
 		b.log.Info("the source serves its website from a snapshot, so the website ends here")
@@ -153,30 +151,17 @@ func (b *bucket) followSettings(ctx context.Context) error {
 	return b.noteSettings(ctx, next, servesDraft)
 }
 
-// sourceLimitsLevel is the feature level from which all metaservers enforce the Deny statements in a pb.Standby.
-const sourceLimitsLevel = 10
-
 // endOutdated removes the target's settings from an earlier promotion that the source has changed since. They could
 // delete objects that the source keeps, or allow what it no longer does.
-func (b *bucket) endOutdated(ctx context.Context, change *client.BucketChange, source side, target client.Bucket, next *pb.Standby) error {
+func (b *bucket) endOutdated(change *client.BucketChange, source side, target client.Bucket, next *pb.Standby) {
 	for _, p := range []*carry.BucketProperty{carry.Lifecycle, carry.Policy, carry.BucketACL} {
 		isOutdated := p.Has(target) && isShared(next, p, target) && !p.Same(source.Bucket, target)
 		if !isOutdated || slices.Contains(source.unknown, carry.KindOf(p)) {
 			continue
 		}
-		if p == carry.Policy {
-			status, err := b.Target.Status(ctx)
-			if err != nil {
-				return err
-			}
-			if status.GetFeatureLevel() < sourceLimitsLevel {
-				continue
-			}
-		}
 		b.log.Info("the source has changed a setting, so its earlier value ends here", "setting", p.Name)
 		addRemoval(change, p)
 	}
-	return nil
 }
 
 // chooseAtOnce returns the settings to apply to the target now rather than at a failover, and records in next that both

@@ -16,7 +16,6 @@ type backupOn uint32
 
 func (node backupOn) Ask(_ context.Context, _ string, q, response rpc.Message) error {
 	ans := response.(*pb.DamagedAnswer)
-	ans.KnowsOptions = true
 	if slices.Contains(q.(*pb.DamagedRequest).GetWithout(), uint32(node)) {
 		ans.Objects = []*pb.Holder{{Bucket: protocol.BackupBucket, References: 1}}
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/internal/backup/pointintime"
-	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -170,7 +169,7 @@ func (p *RestorePlan) comparePage(ctx context.Context, c *client.Client, onChang
 	}
 	var page pb.RestorePreviewAnswer
 	if err := c.Ask(ctx, path, q, &page); err != nil {
-		return featurelevel.ExplainMissingUndo(err)
+		return err
 	}
 	p.addUndone(client.UndoJobFromWire(page.Undo))
 	for _, s := range page.Steps {
@@ -216,7 +215,7 @@ func (p *RestorePlan) checkPage(ctx context.Context, c *client.Client) error {
 	switch err := c.Ask(ctx, protocol.PathPrefixCheck, q, &page); protocol.KindOf(err) {
 	case protocol.QuotaExceeded, protocol.Unauthorized, protocol.PreconditionFailed, protocol.LimitExceeded, protocol.NoSuchBucket:
 		p.Refusal = err
-	case protocol.NotFound: // During a rolling upgrade, a metaserver may lack the route.
+	case protocol.NotFound: // The job has no objects, which its start says.
 	default:
 		if err != nil {
 			return err

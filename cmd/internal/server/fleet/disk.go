@@ -88,14 +88,9 @@ func (d *Disk) Send(ctx context.Context, action pb.DrainDiskRequest_Action) erro
 		return err
 	}
 	request := &pb.DrainDiskRequest{Disk: id[:], Action: action}
-	err = repeatWhileUnavailable(ctx, reopenTimeout, func() error {
+	return repeatWhileUnavailable(ctx, reopenTimeout, func() error {
 		return d.client.Blockservers.Call(ctx, d.node.GetAddress(), protocol.PathDiskDrain, request, &pb.DrainDiskAnswer{})
 	})
-	if protocol.KindOf(err) == protocol.NotFound { // The blockserver lacks the route.
-		return protocol.Errorf(protocol.Unsupported,
-			"node %d runs an earlier release, which cannot drain or remove one of its disks; upgrade it first, or give the number %[1]d for the whole node", d.Now.Node)
-	}
-	return err
 }
 
 // AwaitDrained waits until the disk has no blocks left. It prints a line when something has changed.

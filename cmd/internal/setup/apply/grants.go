@@ -1,14 +1,10 @@
 package apply
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
-	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/internal/security/identities"
-	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -30,16 +26,4 @@ func (p *Plan) keepStoredPrefixes(subject Change, wanted, stored []*pb.Grant) []
 			g, subject.Kind, subject.Name, former.Prefix, former))
 	}
 	return wanted
-}
-
-// refuseUntilFinalized adds a change of grants that the cluster's feature level does not allow. As a refused change, it
-// does not stop a server's start.
-func (p *Plan) refuseUntilFinalized(subject Change, stored, wanted []*pb.Grant, exists bool, refusal error) {
-	if exists {
-		subject.Setting = "allow"
-		subject.Old = cmp.Or(strings.Join(report.DescribeGrants(stored), " "), none)
-		subject.New = cmp.Or(strings.Join(report.DescribeGrants(wanted), " "), none)
-	}
-	subject.Refused = protocol.AsError(refusal).Detail
-	p.add(nil, subject)
 }

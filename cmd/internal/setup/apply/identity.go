@@ -194,10 +194,6 @@ func (w wantedIdentity) plan(ctx context.Context, p *Plan, s *Setup, sdk *client
 	trial := proto.CloneOf(q)
 	trial.DryRun = true
 	tried, err := c.PutIdentity(ctx, trial)
-	if protocol.KindOf(err) == protocol.Unsupported {
-		p.refuseUntilFinalized(subject, current.GetGrants(), q.Identity.GetGrants(), changes == nil, err)
-		return nil
-	}
 	if protocol.KindOf(err) == protocol.Conflict { // It would pass rights on to a namesake, which must not stop a server's start.
 		subject.Refused = protocol.AsError(err).Detail
 		p.add(nil, subject)

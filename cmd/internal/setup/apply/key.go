@@ -240,10 +240,6 @@ func (k wantedKey) plan(ctx context.Context, p *Plan, s *Setup, c *client.Client
 		}
 	}
 	resp, err := operator.ImportKey(ctx, trial)
-	if protocol.KindOf(err) == protocol.Unsupported {
-		p.refuseUntilFinalized(subject, current.GetGrants(), q.Grants, current != nil, err)
-		return nil
-	}
 	if protocol.KindOf(err) == protocol.PreconditionFailed {
 		return k.planConflict(ctx, p, operator, subject, current, err)
 	} else if err != nil {

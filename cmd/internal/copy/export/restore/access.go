@@ -66,19 +66,6 @@ func (b *bucket) prepare(ctx context.Context) error {
 	return b.checkBucketInUse(differing)
 }
 
-// hidingLevel is the feature level from which a cluster follows client.Import.Noncurrent.
-const hidingLevel = 10
-
-// chooseHiding decides whether provisional delete markers protect the clients of a bucket that stays open.
-func (b *bucket) chooseHiding(ctx context.Context) error {
-	if b.isClosed {
-		return nil
-	}
-	status, err := b.Client.Status(ctx)
-	b.hidesNoncurrent = status.GetFeatureLevel() >= hidingLevel
-	return err
-}
-
 func (b *bucket) readBucket(ctx context.Context) (err error) {
 	kinds := []pb.SettingKind{kindStandby}
 	for _, p := range carry.BucketProperties {

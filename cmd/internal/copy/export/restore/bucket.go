@@ -7,7 +7,6 @@ import (
 	"iter"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
@@ -34,10 +33,6 @@ type bucket struct {
 	// isClosed means that only operators have access. wasEmpty means that the bucket had no versions at the start.
 	isClosed, wasEmpty bool
 	record             record
-	// hidesNoncurrent means that the bucket is open, and that the cluster keeps noncurrent versions from becoming current.
-	hidesNoncurrent bool
-	// withheld counts the names that were skipped, because clients could have read their noncurrent versions.
-	withheld atomic.Int64
 
 	mu           sync.Mutex
 	progress     s3.ImportProgress
@@ -45,14 +40,10 @@ type bucket struct {
 }
 
 func (b *bucket) run(ctx context.Context) error {
-	for _, step := range []func(context.Context) error{b.readSource, b.prepare, b.chooseHiding, b.beginRecord, b.copyVersions} {
+	for _, step := range []func(context.Context) error{b.readSource, b.prepare, b.beginRecord, b.copyVersions} {
 		if err := step(ctx); err != nil {
 			return err
 		}
-	}
-	if n := b.withheld.Load(); n > 0 {
-		b.fail(export.Entry{}, "skipped %s with noncurrent versions, which clients of this bucket could read as current for a moment; "+
-			"finalize the upgrade, or import with --accept-wider-access, or --into a new bucket", text.Count(n, "object"))
 	}
 	switch {
 	case b.DryRun:

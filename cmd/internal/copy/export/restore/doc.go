@@ -7,8 +7,8 @@
 //
 //   - Verified first: a version is committed only after its catalog line and its content have passed their checksums.
 //   - No wider access: a new or empty bucket is closed to all but operators until it is complete (access.go). A bucket
-//     in use must have the export's access settings, and gets noncurrent versions only if the cluster hides them
-//     behind provisional delete markers. Only Config.AcceptWiderAccess waives this.
+//     in use must have the export's access settings, unless Config.AcceptWiderAccess is set. It gets noncurrent
+//     versions behind provisional delete markers.
 //   - Nothing is destroyed: without Config.Overwrite, no version that the export lacks is replaced or hidden. Each commit
 //     is conditional on the newest version of its name, so this also holds against concurrent writers.
 //   - Settings last: lifecycle rules, quotas and notifications follow the versions, and identities follow the buckets.

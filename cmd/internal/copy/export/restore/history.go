@@ -126,10 +126,6 @@ func (h *history) restoreVersion(ctx context.Context, e export.Entry) error {
 		h.fail(e, "restoring it would replace or hide another version in this cluster; import with --overwrite, or --into a new bucket")
 		h.isStopped = h.continues
 		return nil
-	case !e.Latest && !h.isClosed && !h.hidesNoncurrent && !h.AcceptWiderAccess:
-		h.withheld.Add(1)
-		h.isStopped = true
-		return nil
 	}
 	return h.write(ctx, e)
 }

@@ -64,24 +64,3 @@ func testOpenBucketHidesOlderVersions(b *bed) {
 	b.expectImport(Config{}, 2)
 	twins.RequireEqual(b, b.from, b.to, b.bucket)
 }
-
-// It leaves out chooseHiding, which sets nothing below hidingLevel.
-func testOpenBucketWithoutHiding(b *bed) {
-	ctx, versioned := b.Context(), client.BucketChange{Versioning: client.VersioningEnabled}
-	b.create(versioned)
-	b.put(b.from, "a", "outdated")
-	b.put(b.from, "a", "current")
-	b.export()
-	b.must(b.to.CreateBucket(ctx, b.bucket, versioned))
-	b.put(b.to, "in use", "1")
-	cfg := Config{Client: b.to, Export: b.open(), Run: b.runAt(""), Parallel: 1, Progress: func(s3.ImportProgress) {}, Problem: func(s3.ImportProblem) {}}
-	buckets, err := cfg.chooseBuckets(ctx)
-	b.must(nil, err)
-	open := buckets[0]
-	for _, step := range []func(context.Context) error{open.readSource, open.prepare, open.copyVersions} {
-		b.must(nil, step(ctx))
-	}
-	if open.withheld.Load() != 1 || open.progress.Copied != 0 {
-		b.Errorf("the import has withheld %d objects, and copied %d versions", open.withheld.Load(), open.progress.Copied)
-	}
-}

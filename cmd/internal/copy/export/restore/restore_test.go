@@ -56,7 +56,6 @@ func TestImport(t *testing.T) {
 	run("covered", testCoveredProvisionalMarker)
 	run("unfinished", testExportOfUnfinishedImport)
 	run("open", testOpenBucketHidesOlderVersions)
-	run("unhidden", testOpenBucketWithoutHiding)
 }
 
 // testClosedUntilComplete stops the import after every version.

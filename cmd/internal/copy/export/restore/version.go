@@ -21,7 +21,7 @@ import (
 func (h *history) write(ctx context.Context, e export.Entry) error {
 	var stored client.Version
 	isNoncurrent := !e.Latest && !e.DeleteMarker
-	m := client.Import{VersionID: e.VersionID, Modified: e.Modified, After: &h.after, Noncurrent: isNoncurrent && h.hidesNoncurrent}
+	m := client.Import{VersionID: e.VersionID, Modified: e.Modified, After: &h.after, Noncurrent: isNoncurrent && !h.isClosed}
 	err := outage.ForCluster(h.Client).DoWrite(ctx, func() (err error) {
 		switch {
 		case h.DryRun && (e.DeleteMarker || e.Unreadable == ""):

@@ -14,7 +14,7 @@ import (
 )
 
 // released has the commands of each level, from level 1 on.
-var released = []fields{bodies1, bodies2, bodies3, bodies4, bodies5, bodies6, bodies7, bodies8, bodies9}
+var released = []fields{bodies1, bodies2, bodies3, bodies4, bodies5, bodies6, bodies7, bodies8, bodies9, bodies10}
 
 // entries has the fields of an entry at each level, from level 1 on.
 var entries = describeEntries()
