@@ -1,3 +1,5 @@
+//go:build scenarios || mutants
+
 package forks
 
 import (
