@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
 	"github.com/ashlar/ashlar/blockserver/internal/pieces"
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/block/blockindex"
 	"github.com/ashlar/ashlar/internal/block/blockzstd"
@@ -81,6 +82,7 @@ func (b *stripeBed) wantCheapPage(n *node, offset int) {
 }
 
 func TestDegradedRangeReadsOnlyItsPart(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		compression blockzstd.Level

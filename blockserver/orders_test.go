@@ -140,6 +140,7 @@ func TestOrderCopy(t *testing.T) {
 
 // If a source sends bad bytes, the next source is asked.
 func TestOrderCopyFromALiar(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	bad, good, to := startReady(t), startReady(t), startReady(t)
 	plain := randomBytes(3, 9<<20)

@@ -11,6 +11,7 @@ import (
 	"github.com/valyala/fasthttp"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -23,6 +24,7 @@ import (
 // TestAsksForPassesWhenAllHaveKeys: while the metaservers get their secret one by one, clients get no passes from some.
 // So a running blockserver asks for passes only after that. From then on, a metaserver without the secret changes nothing.
 func TestAsksForPassesWhenAllHaveKeys(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	a := trusttest.New(t)
 	open := func(role trust.Roles) *trust.Source { return trusttest.Open(t, a.Issue(role)) }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -125,6 +126,7 @@ func waitUntilEnded(t *testing.T, n *node) error {
 }
 
 func TestRefusedForGood(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	for _, kind := range []protocol.Kind{protocol.Removed, protocol.WrongCluster} {
 		r := newRegistrar(t)

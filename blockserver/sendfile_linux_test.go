@@ -50,6 +50,7 @@ func interruptSending(t *testing.T, dir, outcome string, interrupt func(file str
 }
 
 func TestFileEndsWhileItIsSent(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	interruptSending(t, t.TempDir(), protocol.Quarantined.String(), func(file string, _ io.Closer) {
 		if err := os.Truncate(file, protocol.MaxBlockSize-1<<20); err != nil {

@@ -65,6 +65,7 @@ func (w *world) waitForCopies(what string, content []byte, size, n int) {
 // testRedundancy: blocks get the number of copies that their bucket asks for, even if the
 // client knows an old setting.
 func testRedundancy(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	ctx := t.Context()
 	other := w.Open(client.Config{})
 	b := w.setBucket(other, withCopies(1))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 func (w *world) createWith(settings client.BucketChange) {
@@ -30,6 +31,7 @@ func (w *world) usage() client.Usage {
 }
 
 func testUsage(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	ctx := t.Context()
 	w.createWith(client.BucketChange{QuotaBytes: new(int64(30)), TrashKeep: new(time.Hour)})
 	w.put(w.bucket, "a", make([]byte, 10))
@@ -71,6 +73,7 @@ func testUsage(t *testing.T, w *world) {
 
 // testQuotaRace: of a hundred racing writers, exactly those that fit succeed.
 func testQuotaRace(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	const size, fit = 5000, 37
 	w.createWith(client.BucketChange{QuotaBytes: new(int64(fit*size + size - 1))})
 	var stored atomic.Int64
@@ -99,6 +102,7 @@ func testQuotaRace(t *testing.T, w *world) {
 
 // testQuotaBoundsRunningPuts: puts that fit alone, but not together, store no blocks in vain.
 func testQuotaBoundsRunningPuts(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	const size = 40 << 10
 	w.createWith(client.BucketChange{QuotaBytes: new(int64(50 << 10))})
 	var stored, progress atomic.Int64

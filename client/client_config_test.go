@@ -18,6 +18,7 @@ import (
 )
 
 func TestErrorsNameFieldsOfConfig(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	ca := trusttest.New(t)
 	small := []ashlartest.Option{ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1)}

@@ -12,11 +12,13 @@ import (
 	"testing/iotest"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // testCutOff: if the caller's reader fails, Put returns that error and changes nothing.
 // This holds for contents of every length and for every error.
 func testCutOff(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	old := []byte("as it was")
 	for _, size := range []int{0, 1000, 3072, 3073, 4096, 4097, 5000, 1 << 20, 3<<20 + 1000} {
 		for _, broken := range []error{io.ErrUnexpectedEOF, io.ErrClosedPipe, fmt.Errorf("reset: %w", io.EOF)} {

@@ -8,11 +8,13 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // TestTwoClusters: a client never chooses between two clusters. Otherwise the fastest
 // response would decide where writes go.
 func TestTwoClusters(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	one, two := ashlartest.Start(t), ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
 	ids := []string{one.Client().Cluster().String(), two.Client().Cluster().String()}
@@ -48,6 +50,7 @@ func TestTwoClusters(t *testing.T) {
 // TestOtherAddresses: if an endpoint is a blockserver or an admin port, the error says
 // so. Such an endpoint does no harm if there is also a correct one.
 func TestOtherAddresses(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
 	status, err := cluster.Client().Status(t.Context())

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -80,6 +81,7 @@ func testRoundTrip(t *testing.T, w *world) {
 
 // testFinalMetadata: metadata of the content is stored with it, or nothing is stored.
 func testFinalMetadata(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	for _, size := range []int{0, 4097, 5<<20 + 7} {
 		content, name := randomBytes(w.rng, size), fmt.Sprint(size)
 		src := bytes.NewReader(content)

@@ -61,6 +61,7 @@ func TestCopy(t *testing.T) {
 
 // testCompose: an object of ranges has exactly their bytes, wherever they begin and end.
 func testCompose(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	ctx := t.Context()
 	contents := map[string][]byte{}
 	for i, size := range []int{10, 3000, 70_000, 300_000} {

@@ -21,6 +21,7 @@ import (
 )
 
 func testFeed(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	ctx := t.Context()
 	if _, err := w.c.Feed(ctx, w.bucket); !errors.Is(err, client.ErrNoFeed) {
 		t.Errorf("without a feed: %v", err)

@@ -15,6 +15,7 @@ import (
 // testSlowReaders: callers that take nothing, or little, lose their read-ahead to one that is fast, and
 // still read everything.
 func testSlowReaders(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	const blockSize, budget = 4 << 10, 32
 	c := w.Open(client.Config{MemoryBudget: budget * blockSize})
 	w = &world{Cluster: w.Cluster, t: t, c: c, rng: w.rng, bucket: w.bucket}
@@ -76,6 +77,7 @@ func testSlowReaders(t *testing.T, w *world) {
 // testEqualReaders: callers of the same speed do not take read-ahead from each other, although there is too
 // little for all. Otherwise most blocks would be fetched many times.
 func testEqualReaders(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	const blockSize, budget, rounds = 4 << 10, 8, 5
 	c := w.Open(client.Config{MemoryBudget: budget * blockSize})
 	w = &world{Cluster: w.Cluster, t: t, c: c, rng: w.rng, bucket: w.bucket}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 )
 
@@ -31,6 +32,7 @@ func (w *stalledWriter) Write(p []byte) (int, error) {
 
 // TestReadMemory: more stalled callers than there is memory for get the right bytes, and hold up nobody.
 func TestReadMemory(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const block, room, readers = 160 << 10, 4, 12
 	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
 	content := make([]byte, 3*block+1000)

@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 func testFind(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	ctx := t.Context()
 	red := client.Tags{"color": "red"}
 	w.put(w.bucket, "a/1.jpg", make([]byte, 1), client.WithTags(client.Tags{"color": "red", "shape": "round"}))

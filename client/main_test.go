@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -75,7 +76,14 @@ type world struct {
 	bucket string
 }
 
+// newWorld starts a cluster, and skips the test in the quick tier.
 func newWorld(t *testing.T, opts ...ashlartest.Option) *world {
+	t.Helper()
+	tier.Need(t, tier.CI)
+	return newWorldInEveryTier(t, opts...)
+}
+
+func newWorldInEveryTier(t *testing.T, opts ...ashlartest.Option) *world {
 	t.Helper()
 	t.Parallel()
 	cl := ashlartest.Start(t, opts...)
@@ -94,7 +102,7 @@ func (w *world) counters() *pb.Counters {
 // TestCluster runs its parts in order against one shared healthy cluster, each with its own
 // client and bucket. A test that reads the counters of the cluster needs one of its own.
 func TestCluster(t *testing.T) {
-	shared := newWorld(t)
+	shared := newWorldInEveryTier(t)
 	for _, part := range []struct {
 		name string
 		run  func(*testing.T, *world)

@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // testCopyPrefix copies and moves small objects, and long ones that were made of parts.
 func testCopyPrefix(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	const small = 450
 	ctx := t.Context()
 	w.putMany(small, func(i int) string { return fmt.Sprintf("from/%03d", i) })

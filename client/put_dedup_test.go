@@ -132,6 +132,7 @@ func testRanges(t *testing.T, w *world) {
 }
 
 func testCutByContent(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	content := randomBytes(w.rng, 6<<20)
 	w.put(w.bucket, "before", content, client.CutByContent(), client.WithBlockSize(256<<10))
 	changed := append(append(append([]byte(nil), content[:3<<20]...), "inserted"...), content[3<<20:]...)
@@ -145,6 +146,7 @@ func testCutByContent(t *testing.T, w *world) {
 }
 
 func testConcurrentPuts(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	shared := randomBytes(w.rng, 2<<20)
 	var contents [24][]byte
 	for i := range contents {

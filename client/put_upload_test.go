@@ -13,6 +13,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -65,6 +66,7 @@ func (c *interceptedConn) Read(p []byte) (int, error) {
 // testFailureDuringUploadCreation: a put that fails before it knows the id of its staged upload has still aborted that
 // upload when it returns.
 func testFailureDuringUploadCreation(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	w.createWith(client.BucketChange{})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

@@ -37,6 +37,7 @@ func (w *world) namesAt(v client.Version, opts ...client.Option) (names []string
 
 // testSnapshots reads and copies the past of a bucket without a trash.
 func testSnapshots(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	ctx := t.Context()
 	old := randomBytes(w.rng, 5*client.MinBlockSize+7000)
 	was := w.put(w.bucket, "dir/a", old, client.WithBlockSize(client.MinBlockSize), client.WithTags(client.Tags{"k": "v"}))
@@ -99,6 +100,7 @@ func testSnapshots(t *testing.T, w *world) {
 
 // testMoments reads a bucket with a trash at a date, and keeps that moment when the trash is emptied.
 func testMoments(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	ctx := t.Context()
 	w.createWith(withTrash(time.Hour))
 	first := w.put(w.bucket, "a", []byte("first"))

@@ -313,6 +313,7 @@ func TestTwoPutsBringTheSameStripe(t *testing.T) {
 }
 
 func TestPullBringsStripes(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newStripeWorld(t)
 	from := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1)).Client()
 	content := randomBytes(w.rng, 41*pieceSize)

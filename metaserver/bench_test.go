@@ -48,7 +48,7 @@ func realTiming(cfg *metaserver.Config) { cfg.Replica = replica.Config{} }
 func BenchmarkCommit(b *testing.B) {
 	for _, lanes := range []int{64, 256} {
 		b.Run(fmt.Sprint(lanes), func(b *testing.B) {
-			g := startGroup(b, 3, realTiming)
+			g := startGroupInEveryTier(b, 3, realTiming)
 			sessions := make([]*session, lanes)
 			for i := range sessions {
 				sessions[i] = g.openSession()
@@ -63,7 +63,7 @@ func BenchmarkCommit(b *testing.B) {
 }
 
 func BenchmarkLookup(b *testing.B) {
-	g := startGroup(b, 3, realTiming)
+	g := startGroupInEveryTier(b, 3, realTiming)
 	s := g.openSession()
 	const names = 1000
 	for i := range names {

@@ -110,7 +110,7 @@ func (g *group) checkAudit(job *pb.Version, objects int) {
 // other work, while a prefix of 200,000 objects is deleted, and while an object of 100,000
 // blocks is deleted. It reports percentiles and their ratios.
 func BenchmarkDuringDelete(b *testing.B) {
-	g := startGroup(b, 3, realTiming)
+	g := startGroupInEveryTier(b, 3, realTiming)
 	// All blocks have all their copies, so there is no other work.
 	nodes := []*node{g.registerNode(), g.registerNode(), g.registerNode()}
 	const objects, pages = 200_000, 100

@@ -24,7 +24,7 @@ import (
 
 func TestExactlyOnceAcrossLeaders(t *testing.T) {
 	t.Parallel()
-	g := startGroup(t, 3, nil)
+	g := startGroupInEveryTier(t, 3, nil)
 	s := g.openSession()
 	req := s.inlineCommit("once", []byte("first"))
 	var first, again pb.CommitAnswer
@@ -53,7 +53,7 @@ func TestExactlyOnceAcrossLeaders(t *testing.T) {
 
 func TestRestartKeepsEverything(t *testing.T) {
 	t.Parallel()
-	g := startGroup(t, 3, nil)
+	g := startGroupInEveryTier(t, 3, nil)
 	nodes := []*node{g.registerNode(), g.registerNode()}
 	s := g.openSession()
 	for i := range 20 {

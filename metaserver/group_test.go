@@ -19,6 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/ashlar/ashlar/integration/servers"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
@@ -73,9 +74,16 @@ func ownHost() string {
 	return fmt.Sprintf("127.%d.%d.%d", 1+pid>>8%200, pid%256, 1+hosts.Add(1)%250)
 }
 
-// startGroup starts n metaservers. One bootstraps a cluster, and the others join it at the
-// same time.
+// startGroup is startGroupInEveryTier, but skips the test in the quick tier.
 func startGroup(t testing.TB, n int, change func(*metaserver.Config)) *group {
+	t.Helper()
+	tier.Need(t, tier.CI)
+	return startGroupInEveryTier(t, n, change)
+}
+
+// startGroupInEveryTier starts n metaservers. One bootstraps a cluster, and the others join it at the
+// same time.
+func startGroupInEveryTier(t testing.TB, n int, change func(*metaserver.Config)) *group {
 	t.Helper()
 	g := &group{t: t, dir: t.TempDir(), base: context.Background(), client: rpc.NewClient(rpc.ClientConfig{MaxConnsPerHost: 256, Timeout: generous})}
 	host := ownHost()

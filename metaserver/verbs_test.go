@@ -15,7 +15,7 @@ import (
 
 func TestVerbs(t *testing.T) {
 	t.Parallel()
-	g := startGroup(t, 3, nil)
+	g := startGroupInEveryTier(t, 3, nil)
 	nodes := []*node{g.registerNode(), g.registerNode(), g.registerNode()}
 	s := g.openSession()
 

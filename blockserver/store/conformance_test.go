@@ -6,6 +6,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 func TestConformanceReal(t *testing.T) {
@@ -33,6 +34,7 @@ func TestConformanceCrashFS(t *testing.T) {
 }
 
 func TestConformanceWithoutSyncAll(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	storetest.Run(t, func(testing.TB) (durable.FS, string) {
 		return withoutSyncAll{crashfs.New(crashfs.Config{})}, "memory"
@@ -40,6 +42,7 @@ func TestConformanceWithoutSyncAll(t *testing.T) {
 }
 
 func TestConformanceWithoutJournal(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	storetest.Run(t, func(testing.TB) (durable.FS, string) {
 		return withoutJournal{crashfs.New(crashfs.Config{})}, "memory"

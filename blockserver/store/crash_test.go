@@ -105,7 +105,10 @@ func isThorough() bool {
 
 // TestCrashAnywhere cuts the power before and after every operation that changes something,
 // and loses the unsynced bytes in several ways. Every acknowledgement must still be true.
-func TestCrashAnywhere(t *testing.T) { onBothKindsOfDisk(t, testCrashAnywhere) }
+func TestCrashAnywhere(t *testing.T) {
+	tier.Need(t, tier.CI)
+	onBothKindsOfDisk(t, testCrashAnywhere)
+}
 
 func testCrashAnywhere(t *testing.T, keys atrest.Keys) {
 	ways := uint64(2)
@@ -146,7 +149,10 @@ func (p play) crashAt(t *testing.T, ops []crashfs.Op, ways uint64) error {
 
 // TestKillAnywhere kills the process instead. Its unsynced writes stay visible to the next
 // process, until the power is cut too.
-func TestKillAnywhere(t *testing.T) { onBothKindsOfDisk(t, testKillAnywhere) }
+func TestKillAnywhere(t *testing.T) {
+	tier.Need(t, tier.CI)
+	onBothKindsOfDisk(t, testKillAnywhere)
+}
 
 func testKillAnywhere(t *testing.T, keys atrest.Keys) {
 	for _, p := range newPlaysWith(t, keys) {
@@ -170,7 +176,10 @@ func testKillAnywhere(t *testing.T, keys atrest.Keys) {
 
 // TestCrashAfterCrash cuts the power again at every verb that changes something while the
 // store recovers, and in the first ones after.
-func TestCrashAfterCrash(t *testing.T) { onBothKindsOfDisk(t, testCrashAfterCrash) }
+func TestCrashAfterCrash(t *testing.T) {
+	tier.Need(t, tier.CI)
+	onBothKindsOfDisk(t, testCrashAfterCrash)
+}
 
 func testCrashAfterCrash(t *testing.T, keys atrest.Keys) {
 	step := tier.Sample(23, 1, 1)

@@ -135,6 +135,7 @@ func (w *swap) cutPowerAt(n int64, after bool) *atomic.Int64 {
 }
 
 func TestASwapSurvivesACrashAnywhere(t *testing.T) {
+	tier.Need(t, tier.CI)
 	onBothKindsOfDisk(t, func(t *testing.T, keys atrest.Keys) {
 		random, step := chance.New(t), int64(tier.Sample(7, 1, 1))
 		for name, wrap := range map[string]func(durable.FS) durable.FS{"journal": nil, "journal without content": likeZFS, "no journal": bare} {

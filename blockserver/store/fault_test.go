@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
 	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -51,7 +52,10 @@ func checkExpectedKind(err error) error {
 // TestFaultAnywhere makes one operation fail, each in turn, with EIO or ENOSPC, before or
 // after its effect. The test then continues, and also crashes the disk. Every response must be
 // true or a typed error.
-func TestFaultAnywhere(t *testing.T) { onBothKindsOfDisk(t, testFaultAnywhere) }
+func TestFaultAnywhere(t *testing.T) {
+	tier.Need(t, tier.CI)
+	onBothKindsOfDisk(t, testFaultAnywhere)
+}
 
 func testFaultAnywhere(t *testing.T, keys atrest.Keys) {
 	p := newPlaysWith(t, keys)[1]
@@ -115,7 +119,10 @@ func testCountsAfterAFailedRemoval(t *testing.T, keys atrest.Keys) {
 
 // TestCountsAfterAFullSync: the journal notes a large block, but its file finds no space when it is synced. The
 // counts are right after a power cut, whenever it comes, and whatever came next.
-func TestCountsAfterAFullSync(t *testing.T) { onBothKindsOfDisk(t, testCountsAfterAFullSync) }
+func TestCountsAfterAFullSync(t *testing.T) {
+	tier.Need(t, tier.CI)
+	onBothKindsOfDisk(t, testCountsAfterAFullSync)
+}
 
 func testCountsAfterAFullSync(t *testing.T, keys atrest.Keys) {
 	nexts := []func(*world) error{
@@ -261,6 +268,7 @@ func TestHighestSeenCoversTheQuarantine(t *testing.T) {
 // TestFaultForEver makes the disk fail from some operation on. No acknowledgement that the
 // store gives after that may be false.
 func TestFaultForEver(t *testing.T) {
+	tier.Need(t, tier.CI)
 	p := newPlays(t)[1]
 	p.script, p.strict = (*world).runEveryStep, false
 	ops := p.recordOps(t)

@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/store/blockfile"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
 	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/block/blockindex"
 	"github.com/ashlar/ashlar/internal/block/blockzstd"
 	"github.com/ashlar/ashlar/internal/security/atrest"
@@ -50,6 +51,7 @@ func readRange(t *testing.T, b *store.Block, plain []byte, from, to int) error {
 
 // Files of both formats survive a power cut and a rotation of the root key, and keep their frames.
 func TestMixedFileFormats(t *testing.T) {
+	tier.Need(t, tier.CI)
 	onBothKindsOfDisk(t, func(t *testing.T, keys atrest.Keys) {
 		disk := crashfs.New(crashfs.Config{})
 		s := openWith(t, keys, disk)
@@ -115,6 +117,7 @@ func TestMixedFileFormats(t *testing.T) {
 
 // It flips a bit in each byte of the header, the index and the first frame header, and in samples of the rest.
 func TestFlippedBitInAnIndexedFile(t *testing.T) {
+	tier.Need(t, tier.CI)
 	onBothKindsOfDisk(t, func(t *testing.T, keys atrest.Keys) {
 		disk := crashfs.New(crashfs.Config{})
 		s := openWith(t, keys, disk)

@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/blockfile"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -486,6 +487,7 @@ func TestReplayWithoutRoom(t *testing.T) {
 // TestFullDiskWithAJournal: blocks are refused, touches and deletes work, and the disk has
 // not failed.
 func TestFullDiskWithAJournal(t *testing.T) {
+	tier.Need(t, tier.CI)
 	disk := crashfs.New(crashfs.Config{Capacity: 64 << 20})
 	s, err := openRegistered(store.Config{Dirs: []store.Dir{{Path: "disk", FS: disk}}})
 	if err != nil {

@@ -6,10 +6,12 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // TestSharedFileSystem: the space of a file system counts once, however many folders are on it.
 func TestSharedFileSystem(t *testing.T) {
+	tier.Need(t, tier.CI)
 	dir := t.TempDir()
 	fs, err := durable.OpenReal(dir)
 	if err != nil {

@@ -252,6 +252,7 @@ func (w *world) putUntilFailure(plain []byte) (last protocol.Claim) {
 // TestCrashWhileAddingADisk cuts the power at every operation of a start that formats a
 // second disk. After the next start, the node must have both disks.
 func TestCrashWhileAddingADisk(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	w := &world{t: t, disk: crashfs.New(crashfs.Config{})}
 	if err := runInOrder(w.open, w.register, func() error { return w.put(0, 3) }, w.close); err != nil {

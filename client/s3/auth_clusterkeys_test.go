@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/embedded"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -33,6 +34,7 @@ func startSecure(t *testing.T) (operator, other *client.Client) {
 // startSecureCluster starts a cluster with TLS, and returns what opens its clients.
 func startSecureCluster(t *testing.T) (open func(trust.Roles, access.Key) *client.Client) {
 	t.Helper()
+	tier.Need(t, tier.CI)
 	a, dir := trusttest.New(t), t.TempDir()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

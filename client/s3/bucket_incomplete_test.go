@@ -9,6 +9,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -47,6 +48,7 @@ func TestMissingBucketIsNotEmpty(t *testing.T) {
 
 // TestUnfinishedForkIsNotShort: the job waits at the large object, because the name asks for more copies and none are made.
 func TestUnfinishedForkIsNotShort(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(1))
 	w, ctx := &world{t: t, cluster: cluster, c: cluster.Client(), key: s3.OneKey{ID: "main", Secret: "mainsecret"}}, t.Context()

@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -34,6 +35,7 @@ func (w *world) wantUsed(bucket string, current, uploads client.Amount) {
 // testQuotaRace: of a hundred racing writers on two gateways, exactly those that fit succeed. Half of them use
 // multipart uploads, whose completion never fails.
 func testQuotaRace(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	const size, fit = 5000, 37
 	w.limitedBucket("quota-race", fit*size)
 	other := *w

@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/embedded"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
 )
@@ -47,6 +48,7 @@ var spellings = []string{
 
 // TestLifecycle runs its parts against one cluster, whose leader hardly rests between walks.
 func TestLifecycle(t *testing.T) {
+	tier.Need(t, tier.CI)
 	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1), func(c *embedded.Config) {
 		c.Timing.TrashTick, c.Timing.ExpiryRest = 20*time.Millisecond, time.Millisecond
 	})

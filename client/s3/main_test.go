@@ -21,6 +21,7 @@ import (
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/integration/inorder"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // world is a cluster with a gateway, and a client that signs.
@@ -32,7 +33,14 @@ type world struct {
 	key     s3.OneKey
 }
 
+// newWorld starts a cluster with a gateway, and skips the test in the quick tier.
 func newWorld(t *testing.T) *world {
+	t.Helper()
+	tier.Need(t, tier.CI)
+	return newWorldInEveryTier(t)
+}
+
+func newWorldInEveryTier(t *testing.T) *world {
 	t.Helper()
 	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
 	w := &world{t: t, cluster: cluster, c: cluster.Client(), key: s3.OneKey{ID: "main", Secret: "mainsecret"}}
@@ -196,7 +204,7 @@ func (w *world) must(status int, method, path, body string, header ...string) re
 
 // TestGateway runs its parts in order against one cluster, each with buckets of its own.
 func TestGateway(t *testing.T) {
-	newWorld(t).run(map[string]func(*testing.T, *world){
+	newWorldInEveryTier(t).run(map[string]func(*testing.T, *world){
 		"Refusals": testRefusals, "Busy": testBusy, "BusyClient": testBusyClient, "Served": testServed, "Scopes": testScopes, "Buckets": testBuckets, "RoundTrip": testRoundTrip, "Reads": testReads, "Metadata": testMetadata,
 		"Checksums": testChecksums, "Conditions": testConditions, "Lists": testLists, "DeleteObjects": testDeleteObjects, "CutOff": testCutOff, "Stall": testStall, "Unknown": testUnknown,
 		"Copies": testCopies, "Multipart": testMultipart, "CompleteTwice": testCompleteTwice, "AbortTwice": testAbortTwice, "MultipartRefusals": testMultipartRefusals, "MultipartChecksums": testMultipartChecksums,

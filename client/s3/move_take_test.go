@@ -42,6 +42,7 @@ type moveBed struct {
 
 // newMoveBed calls prepare before MinIO's folders are opened.
 func newMoveBed(t *testing.T, prepare func(*moveBed)) *moveBed {
+	tier.Need(t, tier.CI)
 	folders, _ := miniotest.Unpack(t, "one-drive")
 	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1), func(c *embedded.Config) {
 		c.Timing.TrashTick, c.Timing.ExpiryRest = 20*time.Millisecond, time.Millisecond

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 func crc64Of(text string) string {
@@ -61,6 +62,7 @@ func testPartChecksums(t *testing.T, w *world) {
 
 // testLongestCompletion: the gateway reads a list of 10,000 parts with the longest checksum.
 func testLongestCompletion(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	w.must(200, "PUT", "/longest", "")
 	var parts strings.Builder
 	for i := range 10_000 {
@@ -74,6 +76,7 @@ func testLongestCompletion(t *testing.T, w *world) {
 
 // testPartOfReplacedSource: a part copy begins again if its source is replaced.
 func testPartOfReplacedSource(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	w.must(200, "PUT", "/part-race", "")
 	w.must(200, "PUT", "/part-race/source", "x")
 	id := w.beginUpload("/part-race/name")

@@ -19,6 +19,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -120,6 +121,7 @@ func testMultipart(t *testing.T, w *world) {
 
 // testCompleteTwice: a client that asks again while the first request still runs learns that the object is there.
 func testCompleteTwice(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	w.must(200, "PUT", "/twice", "")
 	other := *w
 	other.server = w.serve(s3.Config{})
@@ -231,6 +233,7 @@ func testMultipartRefusals(t *testing.T, w *world) {
 
 // testMultipartChecksums: the checksum of the object follows from those of its parts.
 func testMultipartChecksums(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	w.must(200, "PUT", "/checksums-2", "")
 	parts := []string{text(partSize + 3), text(1001)}
 	encode := func(sum uint32) string {
@@ -287,6 +290,7 @@ func testMultipartChecksums(t *testing.T, w *world) {
 
 // testPartCopies: parts can be objects, and ranges of them.
 func testPartCopies(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	w.must(200, "PUT", "/parts", "")
 	content := text(12<<20 + 9)
 	w.must(200, "PUT", "/parts/source", content)

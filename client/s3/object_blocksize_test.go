@@ -82,6 +82,7 @@ func TestBlockSizeOfBucket(t *testing.T) {
 
 // newLargeBlockWorld has the block size of new clusters, and the buckets "copies" and "coded", which codes its writes 4+2.
 func newLargeBlockWorld(t *testing.T) *world {
+	tier.Need(t, tier.CI)
 	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(6), func(c *embedded.Config) {
 		c.BlockSize = protocol.NewClusterBlockSize
 	})

@@ -13,11 +13,13 @@ import (
 
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // testConcurrentETags: objects and parts that arrive in turns, and so share the vector lanes of MD5, each get their own
 // ETag, while one client stalls, one goes away, and one states a wrong MD5.
 func testConcurrentETags(t *testing.T, w *world) {
+	tier.Need(t, tier.CI)
 	const count, stalls, leaves, lies = 12, 0, 1, 2
 	w.must(200, "PUT", "/lanes", "")
 	id := w.beginUpload("/lanes/parts")

@@ -30,6 +30,7 @@ func TestScripts(t *testing.T) { runScripts(t, "script", embedded.Config{}) }
 // TestBlockScripts runs the script that stores a block without an object. Its leader reads no
 // inventories, because it would delete the block.
 func TestBlockScripts(t *testing.T) {
+	tier.Need(t, tier.CI)
 	runScripts(t, "block", embedded.Config{Timing: dispatch.Timing{RoundTick: time.Hour}})
 }
 

@@ -11,7 +11,10 @@ import (
 )
 
 // TestExpiry: whatever the clocks say, nothing expires early, and in the end everything does.
-func TestExpiry(t *testing.T) { testExpiry(t, false, tier.Pick(20, 200, 5000)) }
+func TestExpiry(t *testing.T) {
+	tier.Need(t, tier.CI)
+	testExpiry(t, false, tier.Pick(20, 200, 5000))
+}
 
 // TestExpiryOfImports: a moved object expires on the day of its source, a restored one counts from its restore, and the header
 // names the day of the scan.

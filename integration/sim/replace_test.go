@@ -8,6 +8,7 @@ import (
 )
 
 func TestReplacedNodes(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const covered = 20
 	for name, kind := range map[string]struct {
 		sim.Options

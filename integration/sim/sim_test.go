@@ -129,6 +129,7 @@ func runCampaign(t *testing.T, kind sim.Options, count int, listMissing func(*si
 // TestSeedReplaysARun: two runs with the same seed are the same, so nothing else has an
 // influence.
 func TestSeedReplaysARun(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for seed := range tier.Pick[uint64](1, 6, 6) {
 		once, again := sim.Run(sim.Options{Seed: seed}), sim.Run(sim.Options{Seed: seed, Trace: true})
 		if once.Fingerprint != again.Fingerprint || once.Steps != again.Steps {

@@ -11,6 +11,7 @@ import (
 const coveredStripes = 60
 
 func TestStripes(t *testing.T) {
+	tier.Need(t, tier.CI)
 	cover, ran := runCampaign(t, sim.Options{Stripes: true}, tier.Pick(1, coveredStripes, 500),
 		func(c *sim.Cover) []string { return c.Stripes.Missing() })
 	t.Logf("\n%s", cover.Stripes.String())
@@ -20,6 +21,7 @@ func TestStripes(t *testing.T) {
 }
 
 func TestBornStripes(t *testing.T) {
+	tier.Need(t, tier.CI)
 	cover, ran := runCampaign(t, sim.Options{Born: true}, tier.Pick(1, coveredStripes, 500),
 		func(c *sim.Cover) []string { return c.Births.Missing(false) })
 	t.Logf("\n%s%s", cover.Births.String(), cover.Stripes.String())
@@ -29,6 +31,7 @@ func TestBornStripes(t *testing.T) {
 }
 
 func TestVerifiedStripes(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const covered = coveredStripes / 4
 	cover, ran := runCampaign(t, sim.Options{Checksums: true}, tier.Pick(1, covered, 500), nil)
 	t.Logf("\n%s%s", cover.Births.String(), cover.Stripes.String())

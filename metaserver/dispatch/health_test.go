@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -216,6 +217,7 @@ func TestAutomaticLayout(t *testing.T) {
 
 // TestElectionsKeepANodeDown: leaders change more often than a node may be silent, as in a rolling restart.
 func TestElectionsKeepANodeDown(t *testing.T) {
+	tier.Need(t, tier.CI)
 	synctest.Test(t, func(t *testing.T) {
 		const downAfter, awayAfter, term = time.Second, 10 * time.Second, 2 * time.Second
 		b := newBed(t, 4)

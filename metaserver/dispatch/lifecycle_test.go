@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -123,6 +124,7 @@ func (b expiryBed) describeJobs(ended bool) string {
 // TestExpiryInAnIdleCluster: objects expire without any request, also across a change of the leader, and the
 // leader walks only when there is a reason.
 func TestExpiryInAnIdleCluster(t *testing.T) {
+	tier.Need(t, tier.CI)
 	synctest.Test(t, func(t *testing.T) {
 		b := newExpiryBed(t)
 		b.fill("long", 250, lifecycle.Rule{Days: 2})
@@ -151,6 +153,7 @@ func TestExpiryInAnIdleCluster(t *testing.T) {
 }
 
 func TestExpiryPauses(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for classes, next := range map[uint32]string{1 << state.PausedLifecycle: "`ashlar lifecycle resume`", state.HeldByRestore: "`ashlar gc resume`"} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newExpiryBed(t)
@@ -172,6 +175,7 @@ func TestExpiryPauses(t *testing.T) {
 
 // TestALegalHoldLeavesTheClusterIdle: a version that only its lock keeps is neither proposed nor examined again.
 func TestALegalHoldLeavesTheClusterIdle(t *testing.T) {
+	tier.Need(t, tier.CI)
 	synctest.Test(t, func(t *testing.T) {
 		b := newExpiryBed(t)
 		b.fill("bucket", 0, lifecycle.Rule{NoncurrentDays: 1})

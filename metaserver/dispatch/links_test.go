@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/protocol"
@@ -61,6 +62,7 @@ func TestASlowNodeIsToldFromABrokenLink(t *testing.T) {
 }
 
 func TestIdleNodesAreProbedRarely(t *testing.T) {
+	tier.Need(t, tier.CI)
 	synctest.Test(t, func(t *testing.T) {
 		var acks, probes atomic.Uint64
 		runPings(t, dispatch.Config{

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -101,6 +102,7 @@ func TestScrubFindsALowerVersion(t *testing.T) {
 }
 
 func TestInventoryLeavesADiskToItsUsers(t *testing.T) {
+	tier.Need(t, tier.CI)
 	// A quiet node rests after its walk, and a busy one also within it.
 	for busy, during := range map[bool]time.Duration{false: 4 * time.Minute, true: time.Minute} {
 		synctest.Test(t, func(t *testing.T) {

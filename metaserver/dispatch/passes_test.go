@@ -261,6 +261,7 @@ func TestPassStaysTogetherInLargePartitions(t *testing.T) {
 // TestNodesCompareTheirRunsSideBySide: a partition is larger than a section, as from 300 million blocks on. Neither
 // does each node scan all records, nor does the pass wait for the nodes of one partition after the other.
 func TestNodesCompareTheirRunsSideBySide(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, perPartition := range []int{24, 48} {
 		synctest.Test(t, func(t *testing.T) {
 			const pageTime = 20 * time.Millisecond // After a longer page, a node would also rest.
@@ -287,6 +288,7 @@ func TestNodesCompareTheirRunsSideBySide(t *testing.T) {
 }
 
 func TestSlowNodeHoldsUpNoOtherInventory(t *testing.T) {
+	tier.Need(t, tier.CI)
 	synctest.Test(t, func(t *testing.T) {
 		b := newPassBed(t)
 		b.slow = nodeAddress(5)

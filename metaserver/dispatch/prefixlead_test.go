@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -23,6 +24,7 @@ import (
 // released. Every object is deleted once, and the number that waits exceeds the limit by
 // one step at most.
 func TestDeleteOfPrefixAcrossLeaders(t *testing.T) {
+	tier.Need(t, tier.CI)
 	synctest.Test(t, func(t *testing.T) {
 		b := newBed(t, 3)
 		const objects = 3000
@@ -57,6 +59,7 @@ func TestDeleteOfPrefixAcrossLeaders(t *testing.T) {
 // made, says so, and other changes cause no steps meanwhile. The next leader makes the copies and
 // ends the job.
 func TestCopyOfPrefixWaitsForCopies(t *testing.T) {
+	tier.Need(t, tier.CI)
 	synctest.Test(t, func(t *testing.T) {
 		b := newBed(t, 3)
 		const objects = 3 * protocol.MaxPendingCopies

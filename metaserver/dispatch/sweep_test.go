@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -37,6 +38,7 @@ func (s slowSteps) Propose(ctx context.Context, c *record.Command) (*record.Resu
 // TestSweepIsPacedByItsSteps: after a step that finds nothing to move, the next waits for no tick. But it
 // leaves most of the time to users' commits, however many rounds begin.
 func TestSweepIsPacedByItsSteps(t *testing.T) {
+	tier.Need(t, tier.CI)
 	synctest.Test(t, func(t *testing.T) {
 		b := newBed(t, 3)
 		for page := range 110 {

@@ -269,6 +269,7 @@ func (b *upgradeBed) startMigration() {
 }
 
 func TestMigration(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Run("waits for every metaserver", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := newStoppedBed(t, 5)

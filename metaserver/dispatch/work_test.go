@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/protocol"
@@ -46,6 +47,7 @@ func (n *halfBrokenNodes) probe(_ context.Context, addr, peer string) error {
 }
 
 func TestOnlyANodeThatTakesNoCopiesIsUnreachable(t *testing.T) {
+	tier.Need(t, tier.CI)
 	victim := nodeAddress(1)
 	failIf := func(fails bool, kind protocol.Kind) error {
 		if fails {

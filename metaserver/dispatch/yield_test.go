@@ -131,6 +131,7 @@ func TestConversionRunsWithoutErasureCodes(t *testing.T) {
 }
 
 func TestConversionPauses(t *testing.T) {
+	tier.Need(t, tier.CI)
 	synctest.Test(t, func(t *testing.T) {
 		b := expiryBed{bed: newBed(t, 3)}
 		b.commitObject("a", 1, 2, 3)

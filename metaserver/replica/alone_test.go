@@ -29,7 +29,7 @@ func newWitness() *readonly.Witness {
 // newMirror starts the voters of one machine. All have applied the key "a" with the value "old".
 func newMirror(t *testing.T, voters int) *group {
 	witness := newWitness()
-	g := newGroup(t, voters, func(cfg *Config) { cfg.Witness = witness })
+	g := newGroupInEveryTier(t, voters, func(cfg *Config) { cfg.Witness = witness })
 	g.put("a", "old")
 	g.checkSameState()
 	return g

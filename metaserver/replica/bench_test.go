@@ -30,7 +30,7 @@ func steadyTiming(cfg *Config) {
 func BenchmarkPropose(b *testing.B) {
 	for _, workers := range []int{1, 64, 256} {
 		b.Run(fmt.Sprint(workers), func(b *testing.B) {
-			g := newGroup(b, 3, func(cfg *Config) {
+			g := newGroupInEveryTier(b, 3, func(cfg *Config) {
 				steadyTiming(cfg)
 				cfg.inFlight, _ = strconv.Atoi(os.Getenv("ASHLAR_IN_FLIGHT"))
 			})
@@ -99,7 +99,7 @@ func measureStore(b *testing.B, commands, stores int) float64 {
 func BenchmarkView(b *testing.B) {
 	for _, workers := range []int{1, 64} {
 		b.Run(fmt.Sprint(workers), func(b *testing.B) {
-			g := newGroup(b, 3, steadyTiming)
+			g := newGroupInEveryTier(b, 3, steadyTiming)
 			l := g.leader()
 			g.put("key", "value")
 			b.ResetTimer()

@@ -20,7 +20,7 @@ import (
 
 func TestLeaderIsKilledAndComesBack(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, 3, electsByItself)
+	g := newGroupInEveryTier(t, 3, electsByItself)
 	for i := range 20 {
 		g.put(fmt.Sprintf("key-%d", i), "before")
 	}
@@ -39,7 +39,7 @@ func TestLeaderIsKilledAndComesBack(t *testing.T) {
 
 func TestEveryoneStopsAndStarts(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, 3, electsByItself)
+	g := newGroupInEveryTier(t, 3, electsByItself)
 	for i := range 50 {
 		g.put(fmt.Sprintf("key-%d", i), "value")
 	}
@@ -65,7 +65,7 @@ func TestEveryoneStopsAndStarts(t *testing.T) {
 func TestSnapshotIsInstalledWhileServing(t *testing.T) {
 	t.Parallel()
 	const trailing = 60
-	g := newGroup(t, 3, func(cfg *Config) { cfg.SnapshotThreshold, cfg.TrailingLogs = 20, trailing })
+	g := newGroupInEveryTier(t, 3, func(cfg *Config) { cfg.SnapshotThreshold, cfg.TrailingLogs = 20, trailing })
 	behind := g.others(g.leader())[0]
 	behind.kill()
 	stop, done := make(chan struct{}), make(chan struct{})

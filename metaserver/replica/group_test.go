@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -71,9 +72,16 @@ type member struct {
 // election at any moment, because a busy machine stands still for longer than they last.
 func electsByItself(cfg *Config) { cfg.HeartbeatTimeout = 300 * time.Millisecond }
 
-// newGroup starts n members, with m0 as their leader. No member of several begins an election
-// by itself, however slow the machine is, unless tweak gives it shorter timeouts.
+// newGroup is newGroupInEveryTier, but skips the test in the quick tier.
 func newGroup(t testing.TB, n int, tweak func(*Config)) *group {
+	t.Helper()
+	tier.Need(t, tier.CI)
+	return newGroupInEveryTier(t, n, tweak)
+}
+
+// newGroupInEveryTier starts n members, with m0 as their leader. No member of several begins an election
+// by itself, however slow the machine is, unless tweak gives it shorter timeouts.
+func newGroupInEveryTier(t testing.TB, n int, tweak func(*Config)) *group {
 	t.Helper()
 	g := &group{t: t, net: newNetwork(), dir: t.TempDir(), tweak: tweak}
 	_, _ = rand.Read(g.cluster[:])

@@ -22,7 +22,7 @@ func isPatient(cfg *Config) { cfg.Pace = 3 * time.Second }
 // newTwoMachines returns the only voter of a group, and the member that its writes wait for. Both have the value "old" of the
 // key "a".
 func newTwoMachines(t *testing.T, tweak func(*Config)) (g *group, first, second *member) {
-	g = newGroup(t, 0, tweak)
+	g = newGroupInEveryTier(t, 0, tweak)
 	first, second = g.newMember("m0"), g.newMember("m1")
 	first.start()
 	second.start()

@@ -60,7 +60,7 @@ func (m *member) expectNotOld() error {
 
 // newGroupWithOld returns a group whose members have all served the value "old" of the key "a".
 func newGroupWithOld(t *testing.T, voters int) (g *group, leader *member, followers []*member) {
-	g = newGroup(t, voters, nil)
+	g = newGroupInEveryTier(t, voters, nil)
 	g.put("a", "old")
 	g.checkSameState()
 	for _, m := range g.members {

@@ -35,7 +35,7 @@ func TestWhatRaftsErrorsMean(t *testing.T) {
 // own result.
 func TestEachCommandGetsItsOwnResult(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, 1, nil)
+	g := newGroupInEveryTier(t, 1, nil)
 	m := g.members[0]
 	const n = 300
 	var callers sync.WaitGroup

@@ -20,7 +20,7 @@ import (
 
 func TestIsolatedLeaderServesNothing(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, 3, func(cfg *Config) {
+	g := newGroupInEveryTier(t, 3, func(cfg *Config) {
 		electsByItself(cfg)
 		cfg.ReadTimeout = 2 * time.Second
 	})

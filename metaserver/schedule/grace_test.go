@@ -4,6 +4,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 )
@@ -59,6 +60,7 @@ func TestNoClockEndsAGrace(t *testing.T) {
 
 // TestLongestGrace: a grace time near the largest integer never ends, at any feature level.
 func TestLongestGrace(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for level := uint32(1); level <= state.FeatureLevel; level++ {
 		for _, grace := range []uint64{math.MaxInt64 / 4, math.MaxInt64/4 + 1, math.MaxInt64 - 1, math.MaxInt64, math.MaxInt64 + 1, math.MaxUint64} {
 			b := bedWithGrace(t, level, grace)

@@ -32,6 +32,7 @@ type lateOrder struct {
 // checks each plan. After the faults, every block must get to its wanted nodes. When
 // everything was deleted, nothing may be left.
 func TestPlansAreSafeAndFinish(t *testing.T) {
+	tier.Need(t, tier.CI)
 	seeds := tier.Pick[uint64](4, 30, 30)
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {

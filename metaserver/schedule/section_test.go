@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -42,6 +43,7 @@ func orderTexts(orders []*pb.Order) (texts []string) {
 // TestSectionsFindWhatAScanFinds, wherever they end, also for a node without copies. Files are missing, older or
 // newer than counted, or stray.
 func TestSectionsFindWhatAScanFinds(t *testing.T) {
+	tier.Need(t, tier.CI)
 	b, random := newBed(t, 5), chance.New(t)
 	for i := range protocol.NodeID(48) {
 		text, old := fmt.Sprint("block ", random.Uint64()), b.m.Version()

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -35,6 +36,7 @@ func (b *bed) runOrdersOf(node protocol.NodeID) {
 }
 
 func TestDeleteSparesANeededFile(t *testing.T) {
+	tier.Need(t, tier.CI)
 	lose := func(b *bed, nodes []protocol.NodeID) {
 		for _, n := range nodes {
 			clear(b.files[n-1])

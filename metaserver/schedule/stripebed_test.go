@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -39,6 +40,7 @@ type stripeBed struct {
 func newStripeBed(t *testing.T, nodes int) *stripeBed { return newStripeBedAt(t, 3, nodes) }
 
 func newStripeBedAt(t *testing.T, level uint32, nodes int) *stripeBed {
+	tier.Need(t, tier.CI)
 	b := &stripeBed{bed: newBed(t, nodes, func(s *record.Settings) { s.FeatureLevel = level }), otherForm: map[schedule.Ref]bool{}}
 	b.changeSettings(func(s *record.Settings) { s.CodeAfterMs = codeAfterMs })
 	b.setCode("bucket", fourThree)

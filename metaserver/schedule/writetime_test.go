@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -126,6 +127,7 @@ func TestBlockThatWrongParityDoesNotGiveIsReportedLost(t *testing.T) {
 
 // Each small put into a coded bucket asks for a fourth copy.
 func TestSurveysTakeTurnsWithSafeBlocksAndMoves(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for cause, drains := range map[string]bool{"fourth copies": false, "and a drain": true} {
 		b, _ := writeTimeBed(t, 9, "parity ")
 		b.mustApply(&record.Command{Body: &record.Command_PutBucket{PutBucket: &record.PutBucket{Bucket: "small", Redundancy: 4}}})

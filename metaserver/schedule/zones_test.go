@@ -240,6 +240,7 @@ func TestMovesKeepWhatDataSurvives(t *testing.T) {
 
 // TestDrainWaitsForTheLastNodeOfItsZone: the only node that could keep the data in zone 1 is away.
 func TestDrainWaitsForTheLastNodeOfItsZone(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for name, build := range map[string]func(*testing.T) *zoneWorld{
 		"shards": func(t *testing.T) *zoneWorld {
 			w := newZoneWorld(t, 1, 3, 9)
@@ -270,6 +271,7 @@ func TestDrainWaitsForTheLastNodeOfItsZone(t *testing.T) {
 
 // TestLateResponseDoesNotCrowdAZone: an order from an earlier layout names a node that is a target of the stripe again.
 func TestLateResponseDoesNotCrowdAZone(t *testing.T) {
+	tier.Need(t, tier.CI)
 	w := newZoneWorld(t, 1, 3, 6)
 	w.addStripes(3)
 	w.grow(6)

@@ -11,10 +11,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // TestAdvisedCommands: the tree of commands accepts the arguments that the source gives to a step. Nothing is run.
 func TestAdvisedCommands(t *testing.T) {
+	tier.Need(t, tier.CI)
 	count := 0
 	check := func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") || !strings.Contains(readPage(t, path), "advice.") {

@@ -6,11 +6,13 @@ import (
 
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 func TestCommandsDoNotGuessAtABucketThatAwaitsItsMigration(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
 	for _, o := range [][2]string{{"docs", "a"}, {s3.StateBucket, "bucket/docs"}} {
@@ -27,6 +29,7 @@ func TestCommandsDoNotGuessAtABucketThatAwaitsItsMigration(t *testing.T) {
 }
 
 func TestSetAndResetBlockSize(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
 	for _, step := range [][2]string{{"create", "8MiB"}, {"set", "default"}} {
@@ -38,6 +41,7 @@ func TestSetAndResetBlockSize(t *testing.T) {
 }
 
 func TestSetAndResetCut(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
 	for _, step := range [][2]string{{"create", "by-content"}, {"set", "fixed"}, {"set", "by-content"}} {
@@ -49,6 +53,7 @@ func TestSetAndResetCut(t *testing.T) {
 }
 
 func TestTheAdviceOnOldTagsInAnImplicitBucketShowsThem(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
 	c := cluster.Client()

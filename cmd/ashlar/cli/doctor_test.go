@@ -23,6 +23,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/recovery/backup"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/integration/servers"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/metaserver"
@@ -72,6 +73,7 @@ func putRandom(t *testing.T, c *client.Client, size int) {
 
 // TestDoctor: on a real cluster, what is killed is named, and what is worst stands first.
 func TestDoctor(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	c := ashlartest.Start(t, func(cfg *embedded.Config) { cfg.Timing = dispatch.Timing{PingEvery: 50 * time.Millisecond} })
 	putRandom(t, c.Client(), 100_000)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/copy/estimate"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 func writeEstimatedFolder(t *testing.T) string {
@@ -44,6 +45,7 @@ func runEstimate(t *testing.T, wantCode int, args ...string) (r estimate.Result,
 }
 
 func TestEstimateOfAFolder(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	dir := writeEstimatedFolder(t)
 	code, stdout, stderr := runAlone(t, "estimate", dir, "--exclude", "*.tmp")
@@ -76,6 +78,7 @@ func TestEstimateOfAFolder(t *testing.T) {
 }
 
 func TestEstimateOfAStore(plain *testing.T) {
+	tier.Need(plain, tier.CI)
 	plain.Parallel()
 	t, dir := newImportTest(plain), writeEstimatedFolder(plain)
 	t.expect(0, "", "bucket", "create", "docs", "--versioning", "enabled")
@@ -101,6 +104,7 @@ func TestEstimateOfAStore(plain *testing.T) {
 }
 
 func TestListInExcludeStopsCopiesAndDeletions(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	dir := writeEstimatedFolder(t)
 	if code, _, stderr := runAlone(t, "estimate", dir, "--exclude", "*.a,*.b"); code != 0 || !strings.Contains(stderr, "is one pattern") {

@@ -11,11 +11,13 @@ import (
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/report/blockmap"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // TestExplainListsTheBlocksOfAnObject: integration/server has the cases of stripes, stopped nodes, parts and tenants.
 func TestExplainListsTheBlocksOfAnObject(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(1))
 	run := func(want int, args ...string) string {

@@ -9,9 +9,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ashlar/ashlar/cmd/internal/app/config"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 func TestHintsNameRealCommands(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, hint := range slices.Concat(slices.Collect(maps.Values(foreignCommands)), slices.Collect(maps.Values(foreignFlags))) {
 		for _, c := range findCommands(hint) {
 			if err := c.check(); err != nil {

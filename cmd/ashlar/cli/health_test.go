@@ -9,10 +9,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // TestHealth: health finds the port in the server's settings, and exits with 0 or 1, as Docker wants.
 func TestHealth(t *testing.T) {
+	tier.Need(t, tier.CI)
 	waiting := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/minio/health/live" {
 			w.WriteHeader(http.StatusServiceUnavailable)

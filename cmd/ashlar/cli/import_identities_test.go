@@ -28,6 +28,7 @@ import (
 
 // newIdentitiesTest is a cluster with TLS, and a gateway that takes its keys.
 func newIdentitiesTest(t *testing.T) *importTest {
+	tier.Need(t, tier.CI)
 	a := trusttest.New(t)
 	c := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1), func(c *embedded.Config) {
 		c.MetaTLS, c.BlockTLS = a.Issue(trust.Meta), a.Issue(trust.Block)

@@ -32,6 +32,7 @@ type importTest struct {
 }
 
 func newImportTest(t *testing.T) *importTest {
+	tier.Need(t, tier.CI)
 	c := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
 	g, err := s3.New(s3.Config{Client: c.Client(), Keys: sourceKey})
 	if err != nil {

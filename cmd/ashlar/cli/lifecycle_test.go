@@ -9,11 +9,13 @@ import (
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/embedded"
 	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 )
 
 // TestLifecycleCommands follows the manual: try a rule, set it, watch it work, and undo it.
 func TestLifecycleCommands(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	c := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1), func(c *embedded.Config) { c.Timing.TrashTick = 20 * time.Millisecond })
 	run := func(line, input string) string {

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // named finds the commands in messages, comments and pages. It stops at the first word
@@ -15,6 +17,7 @@ var named = regexp.MustCompile("(?:`|-> |\\$ )ashlar((?: [a-z][a-z0-9-]*)+)")
 
 // TestNamedCommandsExist: every command that a message, a comment or a page names exists.
 func TestNamedCommandsExist(t *testing.T) {
+	tier.Need(t, tier.CI)
 	root := testRoot()
 	found := 0
 	err := filepath.WalkDir("../../..", func(path string, d fs.DirEntry, err error) error {

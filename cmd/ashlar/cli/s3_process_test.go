@@ -109,6 +109,7 @@ func TestS3(t *testing.T) {
 
 // TestS3TLS: in a cluster with TLS, the gateway makes no key. It speaks HTTPS, and accepts nobody without a signature.
 func TestS3TLS(t *testing.T) {
+	tier.Need(t, tier.CI)
 	a := trusttest.New(t)
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()

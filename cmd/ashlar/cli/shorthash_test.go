@@ -8,11 +8,13 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // TestCommandsTakeShortHashes: the script work.txtar has the case of a deleted block.
 func TestCommandsTakeShortHashes(t *testing.T) {
+	tier.Need(t, tier.CI)
 	t.Parallel()
 	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(1))
 	// The hashes of these two texts share their first 12 digits. Each becomes the last block of an object.

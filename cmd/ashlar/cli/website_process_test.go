@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/client/embedded"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli"
 	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/trusttest"
@@ -32,6 +33,7 @@ type siteUser struct {
 }
 
 func startSite(t *testing.T) (operator siteUser) {
+	tier.Need(t, tier.CI)
 	ca := trusttest.New(t)
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
@@ -104,6 +106,7 @@ func (u siteUser) switchSite(verb string, more ...string) string {
 
 // TestS3ServesWebsites: the gateway has only the grant gateway, and a certificate whose only name is that of the site.
 func TestS3ServesWebsites(t *testing.T) {
+	tier.Need(t, tier.CI)
 	operator := startSite(t)
 	if printed := operator.must("bucket", "show", siteHost); !strings.Contains(printed, "with --website-listen") {
 		t.Errorf("without a gateway: %s", printed)
@@ -245,6 +248,7 @@ func TestWrongHostsOfWebsites(t *testing.T) {
 }
 
 func TestPublicBucketNamesTheMissingFlag(t *testing.T) {
+	tier.Need(t, tier.CI)
 	operator := startSite(t)
 	if printed := operator.must("bucket", "set", siteHost, "--website", "off"); !strings.Contains(printed, "with --allow-public") {
 		t.Errorf("a public policy: %s", printed)

@@ -35,6 +35,7 @@ type testCluster struct {
 const testNodes = 3
 
 func startCluster(t *testing.T) *testCluster {
+	tier.Need(t, tier.CI)
 	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(testNodes))
 	return &testCluster{Cluster: cluster, t: t, c: cluster.Client(), random: chance.New(t)}
 }

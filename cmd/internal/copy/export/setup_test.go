@@ -23,6 +23,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/cmd/internal/copy/export/target"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -209,6 +210,7 @@ type world struct {
 type state map[string][]string
 
 func newWorld(t *testing.T, opts ...ashlartest.Option) *world {
+	tier.Need(t, tier.CI)
 	cluster := ashlartest.Start(t, append(opts, ashlartest.WithMetaservers(1))...)
 	w := &world{T: t, cluster: cluster, c: cluster.Client(), dir: t.TempDir(), states: map[int64]state{}}
 	w.cfg = Config{Client: w.c, Keep: time.Hour, AcceptShorterKeep: true, TempDir: t.TempDir()}

@@ -8,10 +8,12 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3/moving"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/minio/movemark"
 )
 
 func TestReplicationWaitsForMoveFromMinIO(t *testing.T) {
+	tier.Need(t, tier.CI)
 	start := func() *client.Client {
 		return ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1)).Client()
 	}

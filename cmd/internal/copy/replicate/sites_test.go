@@ -20,6 +20,7 @@ import (
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/embedded"
 	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/twins"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/replica"
@@ -44,6 +45,7 @@ type sites struct {
 }
 
 func startSites(t *testing.T) *sites {
+	tier.Need(t, tier.CI)
 	seed := chance.Seed(t)
 	timing := dispatch.Timing{TrashTick: 100 * time.Millisecond, ExpiryRest: time.Millisecond} // for lifecycle rules
 	target := ashlartest.Start(t, ashlartest.WithMetaservers(1), func(c *embedded.Config) {

@@ -146,6 +146,7 @@ func TestFileThatIsBack(t *testing.T) {
 
 // TestCopyAgainInATerminal: with a progress bar, a copy looks at everything twice. What it counts stays the same.
 func TestCopyAgainInATerminal(t *testing.T) {
+	tier.Need(t, tier.CI)
 	c := ashlartest.Start(t).Client()
 	from, to := t.TempDir(), t.TempDir()
 	write := func(name string) {
@@ -180,6 +181,7 @@ func TestCopyAgainInATerminal(t *testing.T) {
 // TestUploadTellsOfLosses: if a property of a file cannot be stored, a note names the
 // file.
 func TestUploadTellsOfLosses(t *testing.T) {
+	tier.Need(t, tier.CI)
 	c := ashlartest.Start(t).Client()
 	dir := t.TempDir()
 	for _, name := range []string{"plain", "special", "caf\xe9", "latin\xe9"} {
@@ -202,6 +204,7 @@ func TestUploadTellsOfLosses(t *testing.T) {
 }
 
 func TestControlCharactersInFileNames(t *testing.T) {
+	tier.Need(t, tier.CI)
 	c := ashlartest.Start(t).Client()
 	from, to := t.TempDir(), t.TempDir()
 	names := []string{"Icon", "Icon\r", "a\nb/\x1b[2J", "a\nb.txt", "..\r/tab\t"}

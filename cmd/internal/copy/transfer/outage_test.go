@@ -11,12 +11,14 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/embedded"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/trusttest"
 )
 
 func TestAWriterThatMayNotReadAddsNoSecondVersion(t *testing.T) {
+	tier.Need(t, tier.CI)
 	ctx, ca, dir := t.Context(), trusttest.New(t), t.TempDir()
 	meta := filepath.Join(dir, "meta-1")
 	if err := errors.Join(os.Mkdir(meta, 0o700), os.WriteFile(filepath.Join(meta, "ashlar-secrets.key"), []byte(strings.Repeat("s", 32)), 0o600)); err != nil {

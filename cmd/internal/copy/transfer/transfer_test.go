@@ -10,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/location"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -90,6 +91,7 @@ func TestParallelHasBounds(t *testing.T) {
 // TestDownloadOfOddObjects: names below a prefix that are not valid paths do not break a
 // download.
 func TestDownloadOfOddObjects(t *testing.T) {
+	tier.Need(t, tier.CI)
 	c := ashlartest.Start(t).Client()
 	for _, name := range []string{"p/plain", "p/", "p/dir/", "p/a//b", "p/plain/below", "p/x/../y"} {
 		if _, err := c.Put(t.Context(), "odd", name, strings.NewReader("x")); err != nil {

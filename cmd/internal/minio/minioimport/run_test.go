@@ -31,6 +31,7 @@ type site struct {
 }
 
 func newSite(t *testing.T) *site {
+	tier.Need(t, tier.CI)
 	a := trusttest.New(t)
 	c := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1), func(c *embedded.Config) {
 		c.MetaTLS, c.BlockTLS = a.Issue(trust.Meta), a.Issue(trust.Block)

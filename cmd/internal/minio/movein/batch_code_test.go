@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -25,6 +26,7 @@ func (l cancelingLog) Write(line []byte) (int, error) {
 }
 
 func TestCodingBeginsWhileItStillHasSpace(t *testing.T) {
+	tier.Need(t, tier.CI)
 	c := ashlartest.Start(t, ashlartest.WithMetaservers(1)).Client()
 	code, err := protocol.NewCode(2, 1)
 	must(t, err)

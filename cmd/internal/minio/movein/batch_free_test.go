@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/internal/report/movestatus"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/minio/miniofolder"
 )
 
@@ -130,6 +131,7 @@ func TestFreeingStopsAfterTwoDeletionsWithoutAGain(t *testing.T) {
 }
 
 func TestLowerParityIsNeverSilent(t *testing.T) {
+	tier.Need(t, tier.CI)
 	c := ashlartest.Start(t, ashlartest.WithMetaservers(1)).Client()
 	m := &Mover{cfg: Config{Source: s3.MinIOFolders{Folders: make([]string, 8)}, Parity: "EC:4"}, server: Server{HasPeers: true}}
 	var said strings.Builder

@@ -34,6 +34,7 @@ type bed struct {
 }
 
 func newBed(t *testing.T, drives ...string) *bed {
+	tier.Need(t, tier.CI)
 	if len(drives) == 0 {
 		drives, _ = miniotest.Unpack(t, "four-drives")
 	}

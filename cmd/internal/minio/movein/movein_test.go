@@ -10,6 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/minio/miniofolder/miniotest"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -61,6 +62,7 @@ func TestFreedStoreIsNotSetAside(t *testing.T) {
 }
 
 func TestImportNoticesAFreeThatBeginsAfterIt(t *testing.T) {
+	tier.Need(t, tier.CI)
 	drive := t.TempDir()
 	write(t, filepath.Join(drive, ".minio.sys", "format.json"), `{"version":"1","format":"fs","id":"a","fs":{"version":"2"}}`)
 	must(t, os.Mkdir(filepath.Join(drive, StoreFolder), 0o700))

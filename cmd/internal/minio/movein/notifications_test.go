@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -33,6 +34,7 @@ func newNotifyingDrive(t *testing.T, rules int) (source s3.MinIOFolders, webhook
 }
 
 func TestRefusedRulesNeedConsent(t *testing.T) {
+	tier.Need(t, tier.CI)
 	source, url := newNotifyingDrive(t, 101)
 	c := ashlartest.Start(t, ashlartest.WithMetaservers(1)).Client()
 	start := func(choice string) error {
@@ -51,6 +53,7 @@ func TestRefusedRulesNeedConsent(t *testing.T) {
 }
 
 func TestWhichImportsBringTheRules(t *testing.T) {
+	tier.Need(t, tier.CI)
 	source, url := newNotifyingDrive(t, 1)
 	c := ashlartest.Start(t, ashlartest.WithMetaservers(1)).Client()
 	_, err := admin.New(c).SetWebhook(t.Context(), &pb.WebhookSetRequest{Webhook: &pb.Webhook{Name: "app", Url: url}})

@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/ashlartest"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // Otherwise the order that has cancelled a write fails at its own, because the record has changed since it was read.
 func TestCancelledSaveHasAKnownOutcome(t *testing.T) {
+	tier.Need(t, tier.CI)
 	c := ashlartest.Start(t, ashlartest.WithMetaservers(1)).Client()
 	rec := &record{Format: recordFormat}
 	for round := range 100 {

@@ -42,6 +42,7 @@ type running struct {
 
 // startGateway serves with cfg. wrap may replace the listener.
 func startGateway(t *testing.T, cfg Config, wrap func(net.Listener) net.Listener) *running {
+	tier.Need(t, tier.CI)
 	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
 	return startGatewayOf(t, cluster.Client(), cfg, wrap)
 }

@@ -26,6 +26,7 @@ type world struct {
 }
 
 func startWorld(t *testing.T) world {
+	tier.Need(t, tier.CI)
 	return world{t, ashlartest.Start(t, ashlartest.WithMetaservers(1)).Client()}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/integration/otherstores"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/s3/remote"
 )
@@ -82,6 +83,7 @@ func checkStore(t *testing.T, endpoint string) {
 
 // startGateway returns the URL of a store with this clock, which may be nil.
 func startGateway(t *testing.T, now func() time.Time) string {
+	tier.Need(t, tier.CI)
 	c := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
 	g, err := s3.New(s3.Config{Client: c.Client(), Keys: s3.OneKey{ID: otherstores.KeyID, Secret: otherstores.Secret}, Now: now})
 	expect(t, err, nil)
