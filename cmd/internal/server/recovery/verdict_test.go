@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package recovery_test
 
 import (
