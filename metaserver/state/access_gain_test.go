@@ -3,6 +3,7 @@ package state_test
 import (
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -24,6 +25,7 @@ func (m *machine) marked(c *record.Command) *record.Command {
 }
 
 func TestOnlyALossEndsAJob(t *testing.T) {
+	tier.Need(t, tier.CI)
 	type step func(*machine) *record.Command
 	edit := func(id string, edit func(*pb.Identity)) step {
 		return func(m *machine) *record.Command { return m.editIdentity(id, edit) }

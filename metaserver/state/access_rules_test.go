@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -111,6 +112,7 @@ func TestAccessRulesWaitForLevel7(t *testing.T) {
 
 // TestAccessRulesAgainstModel lets metaservers join, restart and leave at random. The model counts their flags.
 func TestAccessRulesAgainstModel(t *testing.T) {
+	tier.Need(t, tier.CI)
 	random := chance.New(t)
 	m := newMachine(t)
 	m.bootstrapAt(7, 0)

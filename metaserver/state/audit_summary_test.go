@@ -157,6 +157,7 @@ func TestFloodKeepsItsFirstRow(t *testing.T) {
 
 // TestFloodOfABusyKey: without a pause, a summary still begins at most two windows before the flood.
 func TestFloodOfABusyKey(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for offset := range 10 {
 		c := newAuditedCluster(t, 8, 50)
 		for range 300 + offset {

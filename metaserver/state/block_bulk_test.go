@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/metaserver/table"
@@ -107,6 +108,7 @@ func (b *bulk) hashesInLane(class, lane uint32, limit int) (hashes []byte) {
 // gone, in the largest batches. No entry may change too many rows, and the next entry does
 // what did not fit into the last one.
 func TestBulkReclaim(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const blocks = 2000
 	nodes := []uint32{1, 2, 3, 4, 5, 6, 7, 8}
 	b := newBulk(t, len(nodes))
@@ -249,6 +251,7 @@ func removeNodeCommand(node uint32, acceptLoss bool) *record.Command {
 // TestBulkClean: a removed node is deleted from the records of blocks in steps. A step
 // looks at a limited number of blocks, however many of them never had a copy on the node.
 func TestBulkClean(t *testing.T) {
+	tier.Need(t, tier.CI)
 	b := newBulk(t, 4)
 	b.commitBlocks("others", 5000, 2, 3, 4)
 	b.commitBlocks("a", 700, 1, 2, 3)

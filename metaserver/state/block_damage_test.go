@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -48,6 +49,7 @@ func newSealedStripe(t *testing.T) (*stripeBed, *record.Stripe) {
 
 // TestDamageOfEverySetOfNodes: beyond three pieces of 6+3, exactly the data blocks of the absent nodes are missing.
 func TestDamageOfEverySetOfNodes(t *testing.T) {
+	tier.Need(t, tier.CI)
 	b, s := newSealedStripe(t)
 	for set := range uint(1 << len(s.Pieces)) {
 		var nodes []uint32
@@ -73,6 +75,7 @@ func TestDamageOfEverySetOfNodes(t *testing.T) {
 
 // TestCostIsWhatARemovalDoes also shows that the damage is found while the counters still have the removed nodes.
 func TestCostIsWhatARemovalDoes(t *testing.T) {
+	tier.Need(t, tier.CI)
 	b, s := newSealedStripe(t)
 	if page, err := state.FindDamage(b.table, &pb.DamagedRequest{Without: []uint32{s.Pieces[0].Node}}, state.Outage{}, 10); err != nil || page.RowsScanned != 0 {
 		t.Fatalf("the counters do not rule a damage out: %v, %v", page, err)

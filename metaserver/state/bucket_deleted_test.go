@@ -175,6 +175,7 @@ func TestDeletedBucketComesBackWhole(t *testing.T) {
 }
 
 func TestRestoreSplitsANameWithManyVersions(t *testing.T) {
+	tier.Need(t, tier.CI)
 	l := newLifeTest(t, 4, ofAlice(versioningEnabled))
 	l.unchecked = true
 	l.Put("a", "alone")
@@ -502,6 +503,7 @@ func TestUndeleteOfFormerDoesNotReadThePresentTrash(t *testing.T) {
 }
 
 func TestScansOverFormerBucketsAreBounded(t *testing.T) {
+	tier.Need(t, tier.CI)
 	l := newLifeTest(t, 4, ofAlice(0))
 	l.unchecked = true
 	live := func(name string) {

@@ -101,6 +101,7 @@ func (c *copier) describeObjects(bucket string) map[string]string {
 
 // TestForkIsOneMoment: a fork in small steps has the objects of its moment, whatever happens to the source and its snapshot.
 func TestForkIsOneMoment(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for seed := range uint64(tier.Pick(12, 100, 1000)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))

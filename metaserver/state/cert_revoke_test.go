@@ -71,6 +71,7 @@ func (m *machine) wantRevoked(first, end int) {
 // TestMaxRevoked: at level 2 nothing frees a full list. At level 3 it takes more, and a new authority frees the places
 // from level 2 too.
 func TestMaxRevoked(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const full = protocol.MaxRevoked
 	m := newMachine(t)
 	m.unchecked = true
@@ -101,6 +102,7 @@ func TestMaxRevoked(t *testing.T) {
 // TestNeedlessRevocations: only what was revoked before a replacement began is forgotten, and only after its end. The
 // successor may have renewed all others.
 func TestNeedlessRevocations(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const full, early = protocol.MaxRevoked, 150
 	m := newMachine(t)
 	m.unchecked = true

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -108,6 +109,7 @@ func TestALateConfirmationOfTheMirrorIsIgnored(t *testing.T) {
 
 // Blocks on both sides of the cursor change while the count runs.
 func TestTheMirrorCountsALargeStoreInSteps(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const blocks, changed = 5000, 200
 	m := newTwoMachines(t, state.MirrorLevel)
 	m.unchecked = true

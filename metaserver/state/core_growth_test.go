@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/metaserver/table"
@@ -20,6 +21,7 @@ import (
 // disk. It reports how long that takes from the first to the last, and how long a snapshot, a
 // page of a listing and a start take with them.
 func TestGrowth(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const stages, batch, lanes = 10, 50, 10
 	objects := 5000
 	if s := os.Getenv("ASHLAR_OBJECTS"); s != "" {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // changing is a small table whose writes can fail.
@@ -28,6 +29,7 @@ func (c *changing) Write(sorted []Mutation) error {
 
 // TestHotRowsAreExact: after any reads and writes, the cache returns the same as the table.
 func TestHotRowsAreExact(t *testing.T) {
+	tier.Need(t, tier.CI)
 	seed := chance.Seed(t)
 	draw := rand.New(rand.NewPCG(seed, 0))
 	table := &changing{}

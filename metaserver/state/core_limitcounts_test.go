@@ -30,6 +30,7 @@ func wantLimit(t *testing.T, m *machine, c *record.Command) {
 }
 
 func TestMaxSessions(t *testing.T) {
+	tier.Need(t, tier.CI)
 	m := newMachine(t)
 	m.unchecked = true
 	m.bootstrap(0)
@@ -55,6 +56,7 @@ func TestMaxSessions(t *testing.T) {
 }
 
 func TestMaxKeys(t *testing.T) {
+	tier.Need(t, tier.CI)
 	m := newMachine(t)
 	m.unchecked = true
 	m.bootstrapAt(state.FeatureLevel, 0)

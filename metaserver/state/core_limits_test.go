@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/metaserver/table"
@@ -125,6 +126,7 @@ func TestMalformed(t *testing.T) {
 // TestEntryRows: an entry never changes more rows than its limit. A command that does not
 // fit gets Busy, changes nothing, and succeeds when it is sent again.
 func TestEntryRows(t *testing.T) {
+	tier.Need(t, tier.CI)
 	counting := &countingTable{Table: table.NewMemory()}
 	m := newMachineOn(t, counting)
 	m.bootstrap(3)

@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -201,6 +202,7 @@ func describeObject(rt *rapid.T, m *machine, name string) string {
 // TestTwice: if a command of a session is applied a second time, it has the same answer and
 // changes nothing, except the time of the session's last use.
 func TestTwice(t *testing.T) {
+	tier.Need(t, tier.CI)
 	checkProperty(t, func(rt *rapid.T) {
 		m, draw := newMachine(t), newDraw(rt)
 		m.bootstrapAt(anyLevel(draw), someNodes)

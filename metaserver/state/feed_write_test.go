@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	model "github.com/ashlar/ashlar/integration/versionmodel"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -79,6 +80,7 @@ func (c *feedCopy) compare(s modelStore) error {
 }
 
 func TestReplayOfFeedGivesBucket(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for seed := range uint64(6) {
 		s := newModelStore(t)
 		s.setTrash("docs", 1000)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -30,6 +31,7 @@ func (m *machine) hasSubjectEnded(subject string, issued protocol.Version) bool 
 }
 
 func TestPersonsJobEndsWithALaterUser(t *testing.T) {
+	tier.Need(t, tier.CI)
 	sam := identityID(identities.User, "person sam")
 	for what, change := range map[string]func(*machine) *record.Command{
 		"deleted": func(*machine) *record.Command { return removeIdentityCommand(sam, false) },
@@ -55,6 +57,7 @@ func TestPersonsJobEndsWithALaterUser(t *testing.T) {
 }
 
 func TestPersonStaysEnded(t *testing.T) {
+	tier.Need(t, tier.CI)
 	m := machineWithStaffAt(t, 6)
 	issued := m.Version()
 	m.mustApply(removeIdentityCommand(patID, false))

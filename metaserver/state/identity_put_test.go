@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -169,6 +170,7 @@ func TestIdentityKeysKeepTheirUser(t *testing.T) {
 
 // TestIdentityWithMostKeys: a user with as many keys as it may have is deleted in one entry.
 func TestIdentityWithMostKeys(t *testing.T) {
+	tier.Need(t, tier.CI)
 	m := machineWithStaff(t)
 	m.unchecked = true
 	for i := 1; i < protocol.MaxKeysOfUser; i++ {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -117,6 +118,7 @@ func (m *machine) rightsOfPrincipals() map[string]string {
 // TestIdentitiesAtRandom checks the invariants after random entries. A replica that forgets all between entries must
 // agree, a refused entry changes nothing, and no principal's rights change unless the writes in flight are refused.
 func TestIdentitiesAtRandom(t *testing.T) {
+	tier.Need(t, tier.CI)
 	draw := rand.New(rand.NewPCG(chance.Seed(t), 0)).IntN
 	steady, forgetful := newMachine(t), newMachine(t)
 	steady.bootstrapAt(4, 0)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -17,6 +18,7 @@ import (
 // tokens it ends: those of ann's key, of a session of that key, of a session of the role at the provider, of pat's
 // sign-in, and the join token that pat has made.
 func TestIdentityChangesEnd(t *testing.T) {
+	tier.Need(t, tier.CI)
 	type change func(*machine) *record.Command
 	is := func(c *record.Command) change { return func(*machine) *record.Command { return c } }
 	edit := func(id string, edit func(*pb.Identity)) change {

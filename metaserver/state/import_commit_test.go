@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -168,6 +169,7 @@ func TestCursorMovesWithTheData(t *testing.T) {
 // TestImportedIDsOfAnotherLog mixes puts with imports whose ids lie close to this log's version, as after a failover.
 // Each id must lead to its own content, and pages must list each version once.
 func TestImportedIDsOfAnotherLog(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for seed := range uint64(5) {
 		s, random := newImportStore(t, &pb.BucketChange{Versioning: versioningEnabled}), rand.New(rand.NewPCG(seed, 0))
 		var ids []string

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -34,6 +35,7 @@ func TestFlagsOfGrantsDecideNothingBelowLevel10(t *testing.T) {
 }
 
 func TestDeletingABucketNeedsRoomForWebhooks(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for level, want := range map[uint32]protocol.Kind{9: 0, 10: protocol.Busy} {
 		apply := func(commands ...*record.Command) []*record.Result {
 			m := newMachine(t)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -112,6 +113,7 @@ func (r replacement) countNeedlessMoves(before, after [][]uint32) (needless, nee
 }
 
 func TestReplacementMovesOnlyTheSlotsOfTheOldNode(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const oneMachine, threeZones, oneZone = "a14 a14 a14 a14 a14 a14 a14", "a14 a14 a14 b14 b14 b14 c14 c14 c14", "a14 a14 a24 a24 a34 a34 a44 a44"
 	for _, r := range []replacement{
 		{"one machine", oneMachine, "a14", []string{"-2 +8", "+8 -2", "d2 +8", "+8 d2"}},

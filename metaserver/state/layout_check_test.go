@@ -141,6 +141,7 @@ func TestCheckSeesPlacement(t *testing.T) {
 // TestKeptLayoutsAndSweeps: only a limited number of old layouts and sweeps is kept. A
 // machine that is opened again continues the running sweep.
 func TestKeptLayoutsAndSweeps(t *testing.T) {
+	tier.Need(t, tier.CI)
 	m := machineWithMarks(t)
 	for range 40 {
 		m.changeLayout()

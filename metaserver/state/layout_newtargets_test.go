@@ -94,6 +94,7 @@ func TestNewTargetsMarkAStrayCopy(t *testing.T) {
 }
 
 func TestCopyOnASpareWaitsForASweep(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for bucket, copies := range map[string]uint32{"plain": 3, "four": 4, "coded": 3} {
 		b, block := newTargetsBed(t, 3), madeUpBlocks("a", 1)
 		b.ask(&record.PutBucket{Code: uint32(sixThree)})
@@ -109,6 +110,7 @@ func TestCopyOnASpareWaitsForASweep(t *testing.T) {
 }
 
 func TestALostBlockThatIsFoundElsewhereIsMarked(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, level := range []uint32{6, 7} {
 		for _, isElsewhere := range []bool{false, true} {
 			b, block := newTargetsBed(t, level), madeUpBlocks("a", 1)

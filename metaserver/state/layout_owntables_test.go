@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/placement"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -72,6 +73,7 @@ func checkBalanced(t *testing.T, l *pb.Layout, nodes []placement.Node) {
 // moves as little as possible in every table. The cluster's own redundancy needs no second
 // table.
 func TestOwnTables(t *testing.T) {
+	tier.Need(t, tier.CI)
 	m := newMachine(t)
 	m.bootstrap(0)
 	var nodes []placement.Node

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -35,6 +36,7 @@ func machineWithNodes(tb testing.TB, nodes int) *machine {
 // TestPlanLayoutOfManyNodes: with hundreds of nodes, a drain moves only what was on the
 // drained node, and every place gets another node. Every replica makes the same plan.
 func TestPlanLayoutOfManyNodes(t *testing.T) {
+	tier.Need(t, tier.CI)
 	m := machineWithNodes(t, 300)
 	drain := []*pb.NodeChange{{Node: 7, Kind: pb.NodeChange_DRAIN}}
 	plan, err := state.PlanLayout(m.table, drain)

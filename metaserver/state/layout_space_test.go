@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -23,6 +24,7 @@ func (b *zoneBed) addSmallZone(node uint32) *state.LayoutPlan {
 }
 
 func TestSmallZoneLimitsStripesOnlyBelowLevel5(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for level, algorithm := range map[uint32]uint32{4: 1, 5: 2} {
 		plan := newZoneBed(t, level, "aabbcc", true).addSmallZone(7)
 		shrinks := strings.Contains(strings.Join(plan.SpaceRisks, " "), "87 % less fits with the erasure code 4+2")

@@ -107,6 +107,7 @@ func TestSweepBeginsWithChangedPartitions(t *testing.T) {
 // TestSweepGoesOnWhereTheLastOneWas: the partitions that a replaced sweep has not reached come before the low
 // hashes, but after those of the new change.
 func TestSweepGoesOnWhereTheLastOneWas(t *testing.T) {
+	tier.Need(t, tier.CI)
 	c := newSweptCluster(t, 3, 30)
 	c.sendAway(7)
 	c.stepWhile(func(s *record.Sweep) bool { return len(s.Cursor) == 0 })
@@ -194,6 +195,7 @@ func (c sweptCluster) wantAllMarked(p *state.Placing) {
 
 // TestSweepTakesTurnsAfterAnUpgrade: a sweep that began at level 4 goes on at level 5, and misses nothing.
 func TestSweepTakesTurnsAfterAnUpgrade(t *testing.T) {
+	tier.Need(t, tier.CI)
 	c := newSweptCluster(t, 4, 30)
 	c.sendAway(7)
 	if c.stepSweep(50); len(c.sweep().EarlyProgress) > 0 {
@@ -213,6 +215,7 @@ func TestSweepTakesTurnsAfterAnUpgrade(t *testing.T) {
 }
 
 func TestNoEarlyPartitionsAtLevel2(t *testing.T) {
+	tier.Need(t, tier.CI)
 	c := newSweptCluster(t, 2, 30)
 	if c.sendAway(7); isEarly(c.sweep()) || c.sweep().BlocksTotal != 5000 {
 		t.Errorf("the sweep is not that of the released version: %v", c.sweep())
@@ -228,6 +231,7 @@ func (c sweptCluster) wantInvariants() {
 
 // TestSweepResumesInsideAPartition: when a second node goes, the blocks that the first sweep has not reached come first.
 func TestSweepResumesInsideAPartition(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const count, turn = 100, 16
 	c := newSweptCluster(t, 5, 30)
 	blocks := manyBlocks("first partition ", count)

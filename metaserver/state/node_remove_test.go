@@ -3,6 +3,7 @@ package state_test
 import (
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -30,6 +31,7 @@ func restoredWithTwoDeadNodes(t *testing.T, level uint32, holders ...uint32) *ma
 }
 
 func TestRemovalBesideASuspectNode(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, c := range []struct {
 		what     string
 		level    uint32

@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/metaserver/table"
@@ -30,6 +31,7 @@ func findByTags(tags ...string) *pb.FindRequest {
 // TestFindEqualsLookups compares random searches with a lookup of every name, after each random command. The history
 // begins at feature level 2, so the count runs among the commands.
 func TestFindEqualsLookups(t *testing.T) {
+	tier.Need(t, tier.CI)
 	names := []string{"x/a", "x/a.jpg", "x/b", "y/a", "y/a.jpg", "y/b"}
 	checkProperty(t, func(rt *rapid.T) {
 		b, draw := bucketTest{newMachine(t)}, newDraw(rt)
@@ -130,6 +132,7 @@ func newHaystack(tb testing.TB, t state.Table, count int) bucketTest {
 }
 
 func TestFindCostsByItsResults(t *testing.T) {
+	tier.Need(t, tier.CI)
 	traffic := &trafficTable{Table: table.NewMemory()}
 	newHaystack(t, traffic, protocol.MaxFindRows+2000)
 	for _, tags := range [][]string{{"rare=yes"}, {"all=yes", "rare=yes"}, {"rare=yes", "half=1", "all=yes"}} {
@@ -155,6 +158,7 @@ func TestFindCostsByItsResults(t *testing.T) {
 
 // TestFindEndsPagesBetweenMatches: two tags take turns, and only the last object has both.
 func TestFindEndsPagesBetweenMatches(t *testing.T) {
+	tier.Need(t, tier.CI)
 	b := crowdedBucket{newBucketTest(t)}
 	b.unchecked = true
 	b.each(protocol.MaxFindRows+2000, func(i int) *record.Command {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -141,6 +142,7 @@ func TestHoldOnBlocks(t *testing.T) {
 // TestRandomHolds mixes holds with all other commands: the trash, moves and jobs on prefixes pass
 // references on. Each hold must go on finding the blocks that its object had.
 func TestRandomHolds(t *testing.T) {
+	tier.Need(t, tier.CI)
 	draw := rand.New(rand.NewPCG(chance.Seed(t), 0)).IntN
 	for range max(2, runLength(400)) {
 		h := newHolder(t)

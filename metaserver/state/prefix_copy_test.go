@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/metaserver/table"
@@ -273,6 +274,7 @@ func largeRequest(bucket, name string) *pb.CommitRequest {
 // TestCopyPrefixLargestSteps moves objects that are costly in different ways, between buckets
 // with a trash, with steps of the largest count.
 func TestCopyPrefixLargestSteps(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const page = protocol.MaxBlocksPerPage
 	long := strings.Repeat("n", protocol.MaxNameLength-4)
 	// storeSmall stores n objects under both names, so that each takes the most rows.
@@ -364,6 +366,7 @@ func TestCopyPrefixFailures(t *testing.T) {
 
 // TestCheckSeesPendingCopies damages a state with a copy that waits.
 func TestCheckSeesPendingCopies(t *testing.T) {
+	tier.Need(t, tier.CI)
 	changePending := func(d damaged, f func(*record.PendingCopy)) {
 		p := &record.PendingCopy{}
 		d.changeRow("e", p, func() { f(p) })

@@ -48,6 +48,7 @@ func resultVersion(r *record.Result) protocol.Version {
 // without blocks and one with very many. Every entry stays within its limits, and other
 // prefixes are not touched.
 func TestBulkPrefix(t *testing.T) {
+	tier.Need(t, tier.CI)
 	b := newBulk(t, 3)
 	for i := range 3000 {
 		b.mustApply(commitCommand(inlineRequest(fmt.Sprintf("p/small-%04d", i), 10)))
@@ -78,6 +79,7 @@ func TestBulkPrefix(t *testing.T) {
 // TestMillionBlocks deletes an object of 100,000 blocks, or of ASHLAR_BLOCKS if that is
 // set. Every entry must stay within its limits.
 func TestMillionBlocks(t *testing.T) {
+	tier.Need(t, tier.CI)
 	blocks := tier.Pick(20_000, 100_000, 100_000)
 	if text := os.Getenv("ASHLAR_BLOCKS"); text != "" {
 		var err error

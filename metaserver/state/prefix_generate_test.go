@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -61,6 +62,7 @@ func anyLevel(draw func(int) int) uint32 {
 // own, and must give the same answers. Then the blocks get copies, and all jobs must end. Further
 // jobs, which nothing disturbs, must do the same as copyByTwin.
 func TestRandomCopyPrefix(t *testing.T) {
+	tier.Need(t, tier.CI)
 	draw := rand.New(rand.NewPCG(chance.Seed(t), 0)).IntN
 	for range max(1, runLength(400)) {
 		m, single := newCopier(t, someNodes), newCopier(t, someNodes)

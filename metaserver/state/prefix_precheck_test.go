@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -32,6 +33,7 @@ func restoreCheck(at *pb.Version, how *pb.Restore) *pb.PrefixCheckRequest {
 
 // TestPrecheckRefusesExactlyTheJobsThatFail compares the check with the job itself, under quotas near the usage.
 func TestPrecheckRefusesExactlyTheJobsThatFail(t *testing.T) {
+	tier.Need(t, tier.CI)
 	checkProperty(t, func(rt *rapid.T) {
 		b, draw := newLimitTest(t, state.FeatureLevel), newDraw(rt)
 		buckets := []string{"docs", "other"}

@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/metaserver/table"
@@ -20,6 +21,7 @@ import (
 // refused if, and only if, it makes that copy grow above the quota. The bucket gets versions, locks and lifecycle
 // rules, and after each command Check compares its usage with a recount.
 func TestQuotaRefusesExactlyGrowth(t *testing.T) {
+	tier.Need(t, tier.CI)
 	checkProperty(t, func(rt *rapid.T) {
 		e, draw := &expiryTest{bucketTest: newBucketTest(t)}, newDraw(rt)
 		change := changeOfRules(t, 1, lifecycle.Rule{Prefix: "x/", Days: 1}, lifecycle.Rule{NoncurrentDays: 1, UploadDays: 1})

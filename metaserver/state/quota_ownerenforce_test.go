@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -78,6 +79,7 @@ func (b bucketTest) anyCommandOfOwners(draw func(int) int) *record.Command {
 // TestOwnerQuotaRefusesExactlyGrowth counts the owners while buckets change, also within one log entry. Then it runs each
 // random command also on a copy of the state without the quota, as TestQuotaRefusesExactlyGrowth does.
 func TestOwnerQuotaRefusesExactlyGrowth(t *testing.T) {
+	tier.Need(t, tier.CI)
 	checkProperty(t, func(rt *rapid.T) {
 		b, draw, eve := newLimitTest(t, 5), newDraw(rt), identities.OwnerLimit("eve")
 		b.mustApply(ownedBucketCommand("docs", "eve"))

@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/metaserver/table"
@@ -67,6 +68,7 @@ func TestPartsCountWhileTheirUploadExists(t *testing.T) {
 
 // TestCountDuringUpgrade counts in short steps between random commands. Check compares with a recount after each.
 func TestCountDuringUpgrade(t *testing.T) {
+	tier.Need(t, tier.CI)
 	checkProperty(t, func(rt *rapid.T) {
 		m := newMachine(t)
 		m.bootstrapAt(2, someNodes)

@@ -63,6 +63,7 @@ func (c *copier) changeAtRandom(random *rand.Rand, mayDelete bool) string {
 // TestRestoreEqualsTheSnapshot: a restore in small steps gives its prefix the objects of the snapshot, and spares
 // later writes and all other names. Its undo snapshot leads back.
 func TestRestoreEqualsTheSnapshot(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for seed := range uint64(tier.Pick(12, 100, 1000)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -51,6 +52,7 @@ func (b bucketTest) wantSnapshots(want ...any) {
 
 // TestKeepRulesTrustNoClock: the same snapshots stay if the clock stands still, or jumps by years.
 func TestKeepRulesTrustNoClock(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for name, clock := range map[string]func(hour int64) int64{
 		"right": func(hour int64) int64 { return hour * hourMs },
 		"still": func(int64) int64 { return 0 },

@@ -85,6 +85,7 @@ func (b *stripeBed) uploadPages(name string, pages ...*pb.Blocks) *record.Comman
 }
 
 func TestConversionReachesEveryObject(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, count := range []uint32{1, state.MaxBatch} {
 		b := newStripeBed(t, 10)
 		blocks := func(name string) *pb.Blocks { return madeUpBlocks(name, 2) }
@@ -165,6 +166,7 @@ func TestChangeDuringConversion(t *testing.T) {
 }
 
 func TestConversionReachesObjectBehindItsCursor(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, from := range []string{"trash", "history", "upload", "upload after the end"} {
 		t.Run(from, func(t *testing.T) {
 			b, blocks := newStripeBed(t, 9), madeUpBlocks("late", 2)
@@ -198,6 +200,7 @@ func TestConversionReachesObjectBehindItsCursor(t *testing.T) {
 
 // A page that has got 8+1 must not keep it while its object says that it has copies.
 func TestHalfConvertedObjectBecomesUniform(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, event := range []string{"move", "lock", "other copies"} {
 		t.Run(event, func(t *testing.T) {
 			b, first, second := newStripeBed(t, 9), madeUpBlocks("first", 1), madeUpBlocks("second", 1)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -55,6 +56,7 @@ func (b *stripeBed) raiseToLevel10() {
 }
 
 func TestHigherFactorReachesEveryObject(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, count := range []uint32{1, state.MaxBatch} {
 		b := newReplicatedBed(t, 10)
 		blocks := func(name string) *pb.Blocks { return madeUpBlocks(name, 2) }
@@ -86,6 +88,7 @@ func TestHigherFactorReachesEveryObject(t *testing.T) {
 }
 
 func TestOnlyAHigherFactorBeginsAConversion(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, c := range []struct{ level, from, to uint32 }{{10, 5, 0}, {10, 0, 1}, {10, 0, 3}, {10, 3, 0}, {10, 4, 4}, {9, 1, 0}, {9, 0, 5}} {
 		b := newReplicatedBed(t, c.level)
 		b.ask(&record.PutBucket{Redundancy: c.from})
@@ -114,6 +117,7 @@ func TestConversionTakesNoCopiesAway(t *testing.T) {
 }
 
 func TestFactorChangesDuringConversion(t *testing.T) {
+	tier.Need(t, tier.CI)
 	first, second, small := madeUpBlocks("first", 1), madeUpBlocks("second", 1), madeUpBlocks("small", 1)
 	for _, c := range []struct{ then, small, large uint32 }{{5, 5, 5}, {0, 4, 0}, {1, 4, 2}} {
 		b := newReplicatedBed(t, 10)
@@ -158,6 +162,7 @@ func TestHigherFactorReachesAnObjectOfAFormerBucket(t *testing.T) {
 }
 
 func TestChangeOfTheClustersFactorLeavesNoObjectBehind(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for name, c := range map[string]struct {
 		object, bucket, cluster uint32
 		converts                bool

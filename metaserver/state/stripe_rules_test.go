@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -89,6 +90,7 @@ func TestSharedBlockSurvivesAsMuch(t *testing.T) {
 }
 
 func TestNewCodeReplacesAnIdleOne(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const twoOne, twoTwo, last protocol.Code = 2<<8 | 1, 2<<8 | 2, 3<<8 | 1
 	b, waiting, coded := newZonedBed(t, "aaaaaa", twoOne), madeUpBlocks("waiting", 1), madeUpBlocks("coded", 2)
 	b.put("waiting", waiting)
@@ -136,6 +138,7 @@ func TestDrainKeepsStripesSpread(t *testing.T) {
 }
 
 func TestAbsentNodeHasASpareInItsZone(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for zones, code := range map[string]protocol.Code{"aabbcc": 2<<8 | 1, "aaabbbccc": 4<<8 | 2, "aaaabbbbcccc": sixThree} {
 		b := newZonedBed(t, zones, code)
 		p, cluster := b.placing(), b.cluster()
@@ -412,6 +415,7 @@ func TestRemovedNodeLeavesItsStripes(t *testing.T) {
 
 // A coded block may take 280 bytes of metadata, also in a cluster whose versions are long.
 func TestRowsOfAFullPageOfCodedBlocks(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const count, limit, age = 198, 280, 10_000_000_000
 	b, blocks := newStripeBed(t, 10), madeUpBlocks("a", count)
 	old := b.cluster()

@@ -154,6 +154,7 @@ func TestBornStripeProtectsAtOnceAndIsSealedByItsSurvey(t *testing.T) {
 }
 
 func TestStripeIsBornOnlyByTheRules(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for what, spoil := range map[string]func(b writeTimeBed, q *pb.CommitRequest, s *pb.BornStripe){
 		"two pieces on a node": func(_ writeTimeBed, _ *pb.CommitRequest, s *pb.BornStripe) { s.Claims[5].Node = s.Claims[0].Node },
 		"an unwanted node": func(b writeTimeBed, _ *pb.CommitRequest, s *pb.BornStripe) {
@@ -257,6 +258,7 @@ func TestBornStripeIsPrivate(t *testing.T) {
 }
 
 func TestOtherSurveyEndsABornStripe(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for what, c := range map[string]struct {
 		spoil func(*pb.Recipe)
 		wrong uint64
@@ -389,6 +391,7 @@ func TestPartHasTheCodeOfItsUpload(t *testing.T) {
 }
 
 func TestBacklogOfSurveysStopsStripes(t *testing.T) {
+	tier.Need(t, tier.CI)
 	b := newWriteTimeBed(t, 3, twoOne)
 	for b.counters().BornStripes < state.MaxBornStripes {
 		if ans := b.prepare(nil); ans.StripeObstacle != pb.StripeObstacle_STRIPE_OBSTACLE_NONE {
@@ -418,6 +421,7 @@ func TestStripesAreNotBornBelowTheirLevel(t *testing.T) {
 }
 
 func TestNewBucketsGetTheClustersCode(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, c := range []struct {
 		nodes int
 		asked *pb.NewBuckets

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/metaserver/table"
@@ -42,6 +43,7 @@ func (d damaged) changeTrashed(f func(*record.Trashed)) {
 
 // TestCheckSeesTrash is TestCheckSees for the trash.
 func TestCheckSeesTrash(t *testing.T) {
+	tier.Need(t, tier.CI)
 	checkSees(t, machineWithTrash, []damage{
 		{"references", "a trashed object lost", func(d damaged) { d.removeRow("t") }},
 		{"references", "a trashed object emptied", func(d damaged) { d.changeTrashed(func(t *record.Trashed) { t.Object = nil }) }},
@@ -119,6 +121,7 @@ func TestTrashHolders(t *testing.T) {
 // TestTrashBatches empties a trash with more objects than one command can take, each with
 // many blocks. No entry may change too many rows, and nothing may be left.
 func TestTrashBatches(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const objects = 2*protocol.MaxTrashBatch + 50
 	b := newBulk(t, 3)
 	b.mustApply(putBucketCommand("limits", 1000))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -446,6 +447,7 @@ func TestARestoreCannotNameSenders(t *testing.T) {
 }
 
 func TestUndoWhileOthersWrite(t *testing.T) {
+	tier.Need(t, tier.CI)
 	forEachHistory(t, func(t *testing.T, u *undoTest) {
 		names := []string{"again", "deleted", "tagged", "written"}
 		for _, name := range names {
@@ -501,6 +503,7 @@ func TestUndoCanBeWidenedAndUndone(t *testing.T) {
 }
 
 func TestUndoReadsALongHistoryInSteps(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const versions, count = 400, 20
 	forEachHistory(t, func(t *testing.T, u *undoTest) {
 		u.unchecked = true

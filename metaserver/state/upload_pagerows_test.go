@@ -57,6 +57,7 @@ func TestPageThatComesBack(t *testing.T) {
 // TestPageOfUnevenClaims: the limit of claims is for a whole request, so one block may have
 // more claims than another.
 func TestPageOfUnevenClaims(t *testing.T) {
+	tier.Need(t, tier.CI)
 	r := newReturning(t, 8)
 	r.condemnPages()
 	r.postponeAllWork()
@@ -156,6 +157,7 @@ func claimsOfBlock(block int, v protocol.Version, nodes []uint32) []*pb.Claim {
 // TestPageOfAllNodes: a full page fits into one entry even if each of its copies is on a
 // different node. The cluster has the maximum of nodes and many removed ones.
 func TestPageOfAllNodes(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const n, gone = protocol.MaxBlocksPerPage, 3 * protocol.MaxNodes
 	b := newBulk(t, 1)
 	s := &scenario{m: b.machine}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/metaserver/table"
@@ -134,6 +135,7 @@ var pageKinds = []struct {
 }
 
 func TestPagesBesideCrowds(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, crowd := range crowds {
 		counting := &trafficTable{Table: table.NewMemory()}
 		b := newCrowdedBucket(t, counting)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -139,6 +140,7 @@ func TestScanBlocks(t *testing.T) {
 // TestCheckFindsWork: Check finds rows of the schedule, and counts, that do not follow from
 // the records of blocks. It names the broken invariant.
 func TestCheckFindsWork(t *testing.T) {
+	tier.Need(t, tier.CI)
 	hash, other := manyBlocks("", 1).Hashes, blocksOf("other").Hashes
 	work := func(class, lane uint32, due int64, hash []byte) []byte { return state.KeyWork(class, lane, due, hash) }
 	node := func(m *machine, change func(*record.Node)) state.Mutation {

@@ -7,6 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver/state"
 )
@@ -64,6 +65,7 @@ func TestListingClearsDeadRows(t *testing.T) {
 
 // TestPollsClearAnEmptiedQueue: the leader polls its work queues every second, also after a mass delete has emptied them.
 func TestPollsClearAnEmptiedQueue(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const rows = 20_000
 	p, err := openDatabase(PebbleConfig{Dir: "db", Create: true, FS: vfs.NewMem()})
 	if err != nil {

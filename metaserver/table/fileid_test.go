@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -37,6 +38,7 @@ func checkpointAfterFlushes(t *testing.T, key *atrest.Key, pattern string) []str
 }
 
 func TestFileIDsDoNotRepeat(t *testing.T) {
+	tier.Need(t, tier.CI)
 	seen := map[protocol.ID]bool{}
 	for _, key := range []*atrest.Key{nil, nil, atrest.NewKey()} {
 		for _, file := range checkpointAfterFlushes(t, key, "*.sst") {

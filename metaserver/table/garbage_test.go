@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/security/securerandom"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -50,12 +51,14 @@ func awaitHalfSize(t *testing.T, p *database) {
 }
 
 func TestScatteredDeletesFreeTheirSpace(t *testing.T) {
+	tier.Need(t, tier.CI)
 	p := fillUnlisted(t, vfs.NewMem())
 	writeUnlisted(t, p, 0, func(row int) bool { return row%4 != 0 })
 	awaitHalfSize(t, p)
 }
 
 func TestDeletesBeforeARestartFreeTheirSpace(t *testing.T) {
+	tier.Need(t, tier.CI)
 	fs := vfs.NewMem()
 	p := fillUnlisted(t, fs)
 	writeUnlisted(t, p, 0, func(row int) bool { return row%4 != 0 })
@@ -73,6 +76,7 @@ func TestDeletesBeforeARestartFreeTheirSpace(t *testing.T) {
 
 // The space can run out before a pass has reached the deleted rows.
 func TestAnUnfinishedCompactionIsRepeated(t *testing.T) {
+	tier.Need(t, tier.CI)
 	p := fillUnlisted(t, vfs.NewMem())
 	writeUnlisted(t, p, 0, func(row int) bool { return row%4 != 0 })
 	var passes atomic.Int32
@@ -86,6 +90,7 @@ func TestAnUnfinishedCompactionIsRepeated(t *testing.T) {
 
 // Each look sees new deletes: a few, as from one overwrite a second, or a burst that never ends.
 func TestDeletesThatGoOnDoNotKeepTheSpace(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, rowsPerLook := range []uint64{10, 100_000} {
 		synctest.Test(t, func(t *testing.T) {
 			p := fillUnlisted(t, vfs.NewMem())

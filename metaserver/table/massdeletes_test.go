@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/security/securerandom"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -66,6 +67,7 @@ func TestAMassDeleteIsCompactedUnasked(t *testing.T) {
 }
 
 func TestFewOrScatteredDeletesAreNotCompacted(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for name, c := range map[string]struct{ rows, size, deleted int }{
 		"few":       {maxDeadRows, 8, maxDeadRows},
 		"scattered": {3 * (maxDeadRows + 1), maxBytesPerDelete / 2, maxDeadRows + 1},

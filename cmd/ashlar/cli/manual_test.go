@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ashlar/ashlar/integration/manual"
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // readManual returns the README and the users' pages, by their paths.
@@ -69,6 +70,7 @@ func TestManualHasTheNginxFile(t *testing.T) {
 
 // TestManualCommands: the tree of commands accepts every command line of the manual. Nothing is run.
 func TestManualCommands(t *testing.T) {
+	tier.Need(t, tier.CI)
 	pages := readManual(t)
 	reference, err := filepath.Glob(docs + "/*.md")
 	if err != nil || len(reference) == 0 {

@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/integration/inorder"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -31,6 +32,7 @@ type bed struct {
 var bedKey = s3.OneKey{ID: "bench", Secret: "bench-secret"}
 
 func TestOnS3(t *testing.T) {
+	tier.Need(t, tier.CI)
 	c := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1)).Client()
 	g, err := s3.New(s3.Config{Client: c, Keys: bedKey})
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/minio/miniofolder/miniotest"
 )
 
@@ -25,6 +26,7 @@ func compareOffsets(t *testing.T, s *Store, v Version, content []byte) {
 }
 
 func TestReadFromAnOffset(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, name := range []string{"one-drive", "four-drives", "two-pools"} {
 		folders, _ := miniotest.Unpack(t, name)
 		if len(folders) > 1 {

@@ -29,6 +29,7 @@ func listKeys(t *testing.T, s *Store, l Listing) (keys []string) {
 }
 
 func TestListAgreesWithFilter(t *testing.T) {
+	tier.Need(t, tier.CI)
 	random := rand.New(rand.NewPCG(chance.Seed(t), 0))
 	word := func(letters string, most int) (text string) {
 		for range random.IntN(most + 1) {

@@ -60,6 +60,7 @@ func isPageNumber(file []byte, at int) bool {
 }
 
 func TestAChangedBitIsHarmlessOrReported(t *testing.T) {
+	tier.Need(t, tier.CI)
 	cfg := checkedConfig(t.TempDir(), true)
 	s, err := Open(cfg)
 	must(t, err)

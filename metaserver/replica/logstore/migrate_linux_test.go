@@ -76,6 +76,7 @@ func TestAFullDiskPostponesTheMigration(t *testing.T) {
 }
 
 func TestNoFileOfTheDiskIsMapped(t *testing.T) {
+	tier.Need(t, tier.CI)
 	dir := t.TempDir()
 	writeOldLog(t, dir)
 	isMapped := func() bool {

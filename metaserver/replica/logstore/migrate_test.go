@@ -118,6 +118,7 @@ func TestMigrationSurvivesAKill(t *testing.T) {
 }
 
 func TestMigration(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, isLarge := range []bool{false, true} {
 		dir := t.TempDir()
 		writeOldLog(t, dir)

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/ashlar/ashlar/integration/tier"
 )
 
 // fillDisk takes all space and all inodes of a disk.
@@ -30,6 +32,7 @@ func fillDisk(t *testing.T, disk string) {
 
 // A write that finds a full disk is repeated when there is room, as if it had not begun before.
 func TestSegmentsOnAFullDisk(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for name, next := range map[string]uint64{"a new segment": 34, "a shorter segment": 30} {
 		t.Run(name, func(t *testing.T) {
 			disk := t.TempDir()

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -315,6 +316,7 @@ func TestTheFileIsLocked(t *testing.T) {
 }
 
 func TestALongLogIsCompactedInSteps(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const last = 2*maxCompaction + 100
 	s, err := Open(checkedConfig(t.TempDir(), true))
 	must(t, err)

@@ -9,6 +9,7 @@ import (
 )
 
 func TestAHealthyLogIsNeverCalledDamaged(t *testing.T) {
+	tier.Need(t, tier.CI)
 	seed := chance.Seed(t)
 	draw, cfg := rand.New(rand.NewPCG(seed, 0)), checkedConfig(t.TempDir(), true)
 	for term := range uint64(tier.Sample(12, 60, 300)) {

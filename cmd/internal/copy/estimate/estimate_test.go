@@ -142,6 +142,7 @@ func checkMargins(t *testing.T, exact, sampled Outcome) (widest float64) {
 
 // TestTheMarginHolds samples made-up blocks of awkward kinds many times.
 func TestTheMarginHolds(t *testing.T) {
+	tier.Need(t, tier.CI)
 	random := chance.New(t)
 	const count, kept = 40_000, 4_000
 	for name, c := range map[string]struct {

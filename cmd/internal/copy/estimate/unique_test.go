@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -47,6 +48,7 @@ func figuresOf(u Unique) []DiskBytes {
 }
 
 func TestUniqueMarginsHold(t *testing.T) {
+	tier.Need(t, tier.CI)
 	random, figures, missed := chance.New(t), 0, 0
 	for round := range 128 {
 		uniqueOneIn := []int{1, 2, 20, 500}[round%4]

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/cmd/internal/recovery/inventory"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -17,6 +18,7 @@ func numberedHash(n uint32) []byte {
 }
 
 func TestManyGapsMoveToDisk(t *testing.T) {
+	tier.Need(t, tier.CI)
 	const count = 120_000
 	judge := func(folder string) (judged uint32, folders int, err error) {
 		gaps := inventory.NewGaps(folder, nil)

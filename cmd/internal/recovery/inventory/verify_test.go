@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/client/embedded"
 	"github.com/ashlar/ashlar/cmd/internal/recovery/inventory"
 	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -57,6 +58,7 @@ func put(t *testing.T, c *client.Client, name string, content []byte) {
 // TestVerify: the Verifier finds no problem while objects are written and deleted. Then
 // the test changes files directly, and the Verifier finds exactly these changes.
 func TestVerify(t *testing.T) {
+	tier.Need(t, tier.CI)
 	seed := chance.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	content := func() []byte {
@@ -131,6 +133,7 @@ func TestVerify(t *testing.T) {
 // TestAnotherNodeAtTheAddress: if a new machine has the address of an old node, its
 // missing files are not reported as missing on the old node.
 func TestAnotherNodeAtTheAddress(t *testing.T) {
+	tier.Need(t, tier.CI)
 	c := ashlartest.Start(t)
 	addr := c.BlockEndpoints()[0]
 	s, err := inventory.OpenNode(t.Context(), addr, c.NodeOf(0), nil)
