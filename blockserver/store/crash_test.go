@@ -79,7 +79,7 @@ func selectChanges(ops []crashfs.Op) []crashfs.Op {
 	})
 }
 
-// sample returns one operation in seven in the quick tier, and all of them otherwise.
+// sample returns one operation in seven below the full tier, and all of them otherwise.
 func sample(t *testing.T, ops []crashfs.Op) (some []crashfs.Op) {
 	random := chance.New(t)
 	for part := range slices.Chunk(ops, tier.Sample(7, 1, 1)) {

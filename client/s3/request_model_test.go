@@ -27,7 +27,7 @@ import (
 //
 // Each operation with a document also gets text, JSON, nothing, and the documents of the others.
 //
-// The quick tier reads testdata/s3-model.txt, so a new botocore cannot break it, and sends only the refused members. The
+// The tier ci reads testdata/s3-model.txt, so a new botocore cannot break it, and sends only the refused members. The
 // full tier sends all, and takes the model from the botocore in ASHLAR_S3_CLIENTS if that is set.
 func TestModel(t *testing.T) {
 	w := newEncryptableWorld(t)

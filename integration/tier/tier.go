@@ -1,7 +1,7 @@
 // Package tier chooses how much the tests do. One variable decides, ASHLAR_TIER:
 //
 //	quick    the default: what `go test ./...` does
-//	ci       also the tests that take seconds each: .ci/run
+//	ci       also the dear tests, and most that start a cluster: .ci/run
 //	full     also long scenarios, every fault and all S3 clients: .ci/full
 //	release  also the largest sizes: make release-check
 //

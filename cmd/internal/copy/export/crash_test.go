@@ -56,7 +56,7 @@ func TestFailureAtEveryOperation(t *testing.T) {
 		}
 		second := w.live()
 		w.cfg.Keep = 0
-		// The quick tier tries a sample of the combinations.
+		// The tier ci tries a sample of the combinations.
 		const kinds = 4
 		stride := tier.Sample(29, 1, 1)
 		if w.cfg.Keys != nil { // Each operation still fails in at least one way, and the search draws the others.
