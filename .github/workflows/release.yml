@@ -1,4 +1,4 @@
-# Builds and publishes a release when the repository's owner pushes a tag such as v0.10.0.
+# Builds and publishes a release when the repository's owner pushes a tag such as v0.11.0.
 # docs/internals/releasing.md lists the variables and the secret that it reads.
 name: release
 
