@@ -7,7 +7,6 @@ import (
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
-	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -35,7 +34,7 @@ func (a *API) refuseDuringMigration(ctx context.Context, cmd *record.Command) er
 	if !featurelevel.NeedsMigration(cluster.GetSettings().GetFeatureLevel()) || a.mayRegisterEarly(cmd.GetRegister(), cluster) {
 		return nil
 	}
-	return protocol.Errorf(protocol.Unavailable, "the store takes changes once it is migrated to this release; `ashlar doctor` says what that waits for")
+	return featurelevel.RefuseUntilMigrated()
 }
 
 // mayRegisterEarly reports whether a node may register before the migration has ended. With TLS, it serves no reads until

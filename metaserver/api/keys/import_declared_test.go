@@ -96,10 +96,19 @@ func TestADeclaredSecretReplacesThePresentOneOnce(t *testing.T) {
 	k.accepts("first")
 }
 
+func TestADeclaredSecretWaitsForTheMigration(t *testing.T) {
+	k := declareKey(t, 9)
+	k.accepts("first")
+	if err := k.declare("second"); protocol.KindOf(err) != protocol.Unavailable || k.works("second") {
+		t.Fatalf("a new secret during the migration: %v", err)
+	}
+	k.upgrade()
+	k.accepts("second")
+}
+
 func TestADeclaredSecretIsRefusedIfTheKeyMayHaveHadIt(t *testing.T) {
 	for name, lose := range map[string]func(declaredKey){
 		"changed before the upgrade": func(k declaredKey) {
-			k.refuses("second", "may have had")
 			k.replace("second", access.All)
 			k.upgrade()
 			k.refuses("first", "may have had")
