@@ -32,19 +32,33 @@ func (s *Server) learnRevoked(ctx context.Context) {
 // maintainKeysEvery is the pause between two passes of maintainKeys.
 const maintainKeysEvery = time.Minute
 
-// maintainKeys writes the last use of keys to the log, binds old keys, and removes the keys of gateways that are gone. It
-// does so while this server leads, until ctx ends.
-func (s *Server) maintainKeys(ctx context.Context) {
-	areBound := false
-	for sleep.For(ctx, maintainKeysEvery) {
+// bindOldKeysEvery is short, because the store takes changes as soon as it is migrated. A bucket that another owner creates
+// before a key is bound would count as the one that the key names.
+const bindOldKeysEvery = time.Second
+
+// bindOldKeys ends when this server has led a migrated store and bound its keys, or with ctx.
+func (s *Server) bindOldKeys(ctx context.Context) {
+	for sleep.ToTick(ctx, bindOldKeysEvery) {
 		if !s.IsLeader() {
 			continue
 		}
-		if !areBound {
-			var err error
-			if areBound, err = s.api.BindOldKeys(ctx, s.cfg.Logger); err != nil && ctx.Err() == nil {
-				s.cfg.Logger.Info("some keys were not bound to the owners of their buckets; will try again", "error", err)
-			}
+		areBound, err := s.api.BindOldKeys(ctx, s.cfg.Logger)
+		if areBound {
+			return
+		}
+		if err != nil && ctx.Err() == nil && s.IsLeader() {
+			s.cfg.Logger.Info("some keys were not bound to the owners of their buckets; will try again", "error", err)
+			sleep.For(ctx, maintainKeysEvery)
+		}
+	}
+}
+
+// maintainKeys writes the last use of keys to the log, and removes the keys of gateways that are gone. It does so while
+// this server leads, until ctx ends.
+func (s *Server) maintainKeys(ctx context.Context) {
+	for sleep.For(ctx, maintainKeysEvery) {
+		if !s.IsLeader() {
+			continue
 		}
 		if err := s.api.NoteKeyUses(ctx); err != nil && ctx.Err() == nil {
 			s.cfg.Logger.Info("the last use of some keys was not noted", "error", err)

@@ -252,6 +252,7 @@ func (s *Server) startBackground() {
 		s.background.Go(func() { s.noteDuplicates(ctx) })
 		s.background.Go(func() { s.watchClientPort(ctx) })
 		s.background.Go(func() { s.rememberNames(ctx) })
+		s.background.Go(func() { s.bindOldKeys(ctx) })
 		s.background.Go(func() { s.maintainKeys(ctx) })
 		s.background.Go(func() { s.api.RecordFindings(ctx) })
 		if s.cfg.Replica.Witness != nil {
