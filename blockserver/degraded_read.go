@@ -148,7 +148,7 @@ func (s *Server) findElsewhere(ctx context.Context, q pieces.Request) (piece *pi
 	for _, level := range []pb.Level{pb.Level_LEVEL_STALE, pb.Level_LEVEL_LINEARIZABLE} {
 		response, err := s.askDescriptors(ctx, q.Hash, level)
 		if err != nil {
-			failed = err // NotFound comes from a metaserver that knows no stripes
+			failed = err
 			if level == pb.Level_LEVEL_STALE {
 				break // the leader was asked too
 			}

@@ -17,7 +17,7 @@ func checkSystem(t *testing.T, s *SourceCache, system System) []Finding {
 	return found
 }
 
-// .ci/run checks macOS and Windows in a step of its own.
+// .ci/run checks macOS and Windows in a job of its own.
 func TestSystems(t *testing.T) {
 	tier.Need(t, tier.Full)
 	sources, err := NewSourceCache(root)

@@ -2,7 +2,7 @@
 //
 //	quick    the default: what `go test ./...` does
 //	ci       also the dear tests, and most that start a cluster: .ci/run
-//	full     also long scenarios, every fault and all S3 clients: .ci/full
+//	full     also long scenarios, every fault and all S3 clients: .ci/search, and a sample in .ci/full
 //	release  also the largest sizes: make release-check
 //
 // Each tier includes those above it. Only tests and their harnesses import this package.

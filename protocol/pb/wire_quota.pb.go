@@ -337,7 +337,7 @@ type QuotaCheckRequest struct {
 	Size   uint64                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
 	// If it is set, the leader also reserves the size for a running put. A size of 0 then checks nothing.
 	Reservation *QuotaReservation `protobuf:"bytes,4,opt,name=reservation,proto3" json:"reservation,omitempty"`
-	// As in CommitRequest. Releases before 0.10 ignore both.
+	// As in CommitRequest.
 	Precondition  *Precondition `protobuf:"bytes,5,opt,name=precondition,proto3" json:"precondition,omitempty"`
 	Lock          *LockChange   `protobuf:"bytes,6,opt,name=lock,proto3" json:"lock,omitempty"`
 	unknownFields protoimpl.UnknownFields
