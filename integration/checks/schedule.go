@@ -17,6 +17,8 @@ const (
 	jobsPerCore = 4
 	// mostWithBursts keeps such jobs from starving each other until their clusters lose their leaders.
 	mostWithBursts = 2
+	// mostParts does the same for single scenarios of large jobs, which start up to ten servers, one after the other.
+	mostParts = 3
 )
 
 // scheduler runs jobs side by side, as far as the CPU has time for them.
@@ -27,7 +29,7 @@ type scheduler struct {
 	// mayBegin is false from the moment at which the run ends.
 	mayBegin func() bool
 
-	running, runningBursts int
+	running, runningBursts, runningParts int
 	// runningLarge has the packages of the large jobs that run.
 	runningLarge []string
 	load         float64
@@ -99,7 +101,10 @@ func (s *scheduler) chooseNext(waiting []job) int {
 
 func (s *scheduler) mayStart(j job) bool {
 	if j.isLarge() {
-		return len(s.runningLarge) == 0
+		return len(s.runningLarge) == 0 && s.runningParts == 0
+	}
+	if j.isPartOfLarge() {
+		return len(s.runningLarge) == 0 && s.runningParts < mostParts
 	}
 	return !j.hasBursts() || s.runningBursts < mostWithBursts
 }
@@ -113,6 +118,9 @@ func (s *scheduler) count(j job, change int) {
 	}
 	if j.hasBursts() {
 		s.runningBursts += change
+	}
+	if j.isPartOfLarge() {
+		s.runningParts += change
 	}
 }
 

@@ -75,14 +75,16 @@ func TestLargeJobsOfTwoPackagesShareAMachineThatHasNoOthers(t *testing.T) {
 }
 
 func TestFewJobsWithBurstsRunAtOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		begun := time.Now()
-		s := scheduler{cores: 2, mayBegin: always, sampleLoad: func() float64 { return 0 }}
-		s.run(slices.Repeat([]job{{pkg: hasBursts[0]}}, 2*mostWithBursts), func(job) { time.Sleep(time.Hour) })
-		if took := time.Since(begun).Truncate(time.Hour); took != 2*time.Hour {
-			t.Errorf("two rounds of an hour have taken %v", took)
-		}
-	})
+	for most, j := range map[int]job{mostWithBursts: {pkg: hasBursts[0]}, mostParts: {pkg: hasManyClusters[0], test: "TestOne/part"}} {
+		synctest.Test(t, func(t *testing.T) {
+			begun := time.Now()
+			s := scheduler{cores: 2, mayBegin: always, sampleLoad: func() float64 { return 0 }}
+			s.run(slices.Repeat([]job{j}, 2*most), func(job) { time.Sleep(time.Hour) })
+			if took := time.Since(begun).Truncate(time.Hour); took != 2*time.Hour {
+				t.Errorf("two rounds of an hour have taken %v", took)
+			}
+		})
+	}
 }
 
 func TestJobsWithoutTimeoutsRunOnABusyMachine(t *testing.T) {

@@ -50,10 +50,12 @@ func (j job) runsAlone() bool {
 	return j.isIn(measuresTime)
 }
 
-// isLarge is false for a job that names one scenario of its test.
 func (j job) isLarge() bool {
-	return j.runsScenarios() && j.isIn(hasManyClusters) && !strings.Contains(j.test, "/")
+	return j.runsScenarios() && j.isIn(hasManyClusters) && !j.isPartOfLarge()
 }
+
+// isPartOfLarge is true for a job that names one scenario of a test with many clusters.
+func (j job) isPartOfLarge() bool { return j.isIn(hasManyClusters) && strings.Contains(j.test, "/") }
 
 // hasBursts also counts what the race detector slows down.
 func (j job) hasBursts() bool {
