@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
 	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/disk/directio"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/protocol"
@@ -38,6 +39,17 @@ func mountWith(t *testing.T, line ...string) string {
 	return dir
 }
 
+// mountOver mounts a FUSE file system over another one. Its daemon still uses that for a moment after umount has returned.
+func mountOver(t *testing.T, below string, line ...string) string {
+	t.Cleanup(func() {
+		// The first such call on a file system that is not busy only marks it.
+		if !wait.For(func() bool { return unix.Unmount(below, unix.MNT_EXPIRE) != unix.EBUSY }) {
+			t.Errorf("%s stays busy", below)
+		}
+	})
+	return mountWith(t, append(line, below)...)
+}
+
 // TestDirectWritesOnRealFileSystems stores large blocks until each file system is full.
 func TestDirectWritesOnRealFileSystems(t *testing.T) {
 	tier.Need(t, tier.Full)
@@ -54,8 +66,8 @@ func TestDirectWritesOnRealFileSystems(t *testing.T) {
 		{"ext3, which cannot preallocate", mountImage("loop", "mkfs.ext3", "-q"), false},
 		{"btrfs", mountImage("loop", "mkfs.btrfs", "-q"), false},
 		{"tmpfs", func(t *testing.T) string { return mountWith(t, "mount", "-t", "tmpfs", "-o", "size=64m", "tmpfs") }, false},
-		{"FUSE", func(t *testing.T) string { return mountWith(t, "bindfs", ext4(t)) }, false},
-		{"mergerfs", func(t *testing.T) string { return mountWith(t, "mergerfs", "-o", "minfreespace=0", ext4(t)) }, false},
+		{"FUSE", func(t *testing.T) string { return mountOver(t, ext4(t), "bindfs") }, false},
+		{"mergerfs", func(t *testing.T) string { return mountOver(t, ext4(t), "mergerfs", "-o", "minfreespace=0") }, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			root := c.mount(t)
