@@ -177,8 +177,7 @@ func (r *runner) runJobs(ctx context.Context, f *fingerprinter, jobs []job) erro
 	if err := os.MkdirAll(r.logs, 0o755); err != nil {
 		return err
 	}
-	// Some tests run the command as another user, who may not be able to enter the repository.
-	dir, err := os.MkdirTemp("", "ashlar-checks")
+	dir, err := makeOpenFolder("", "ashlar-checks")
 	if err != nil {
 		return err
 	}
@@ -219,9 +218,18 @@ func (r *runner) runJobs(ctx context.Context, f *fingerprinter, jobs []job) erro
 	return problems
 }
 
+// makeOpenFolder makes a temporary folder that everybody may enter, because some tests run the command as another user.
+func makeOpenFolder(parent, pattern string) (string, error) {
+	dir, err := os.MkdirTemp(parent, pattern)
+	if err != nil {
+		return "", err
+	}
+	return dir, os.Chmod(dir, 0o755)
+}
+
 // runJob stores the job's result. f has the tree from which the programs were built.
 func (r *runner) runJob(ctx context.Context, f *fingerprinter, built *programs, j job) (*result, error) {
-	scratch, err := os.MkdirTemp(built.dir, "job")
+	scratch, err := makeOpenFolder(built.dir, "job")
 	if err != nil {
 		return nil, err
 	}
