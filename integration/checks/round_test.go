@@ -68,3 +68,18 @@ func TestEachRoundDrawsOtherSeeds(t *testing.T) {
 		logs[seed] = true
 	}
 }
+
+func TestAProgramThatIsInstalledAgainRetriesNoFailure(t *testing.T) {
+	r, search := newRepository(t), (*runner).search
+	r.write("list", ofTool+"\n")
+	r.extend(filepath.Join(r.tools, "tool"), "exit 1\n")
+	if r.expect(search, ofTool) == nil {
+		t.Fatal("the search has not failed")
+	}
+	r.write(filepath.Join(r.tools, "tool"), "#!/bin/sh\n")
+	if r.expect(search) == nil {
+		t.Fatal("the failure is forgotten")
+	}
+	r.write(".ci/tools", "another version of the program")
+	must(t, r.expect(search, ofTool))
+}

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -275,7 +276,9 @@ func (r *runner) adjustInputs(j job, given *result, keys []string) []string {
 	case r.round == nil:
 		return keys
 	case given.hasFailed():
-		return append(keys, roundInput)
+		// The nightly machine installs its programs anew, and their dates must not retry a failure.
+		keys = slices.DeleteFunc(keys, func(key string) bool { return strings.HasPrefix(key, programInput+" ") })
+		return append(keys, roundInput, fileInput+" .ci/tools")
 	}
 	// A round takes longer than the product stays the same.
 	return []string{roundInput}

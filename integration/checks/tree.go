@@ -7,6 +7,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"io/fs"
 	"maps"
 	"os"
@@ -243,17 +246,19 @@ func (t *tree) listTested() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.packages)), func(pkg string) bool { return len(t.packages[pkg].testFiles) == 0 })
 }
 
-var testFunction = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w*)\(\w+ \*testing\.[TF]\)|^func (Example\w*)\(\)`)
+var testName = regexp.MustCompile(`^(Test|Fuzz|Example)`)
 
 // listTests reads the source, so that no binary has to be linked for a list of jobs.
 func (t *tree) listTests(pkg string) (tests []string, err error) {
 	for _, name := range t.packages[pkg].testFiles {
-		source, err := os.ReadFile(filepath.Join(t.top, pkg, name))
+		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(t.top, pkg, name), nil, parser.SkipObjectResolution)
 		if err != nil {
 			return nil, err
 		}
-		for _, match := range testFunction.FindAllStringSubmatch(string(source), -1) {
-			tests = append(tests, match[1]+match[2])
+		for _, declared := range file.Decls {
+			if f, ok := declared.(*ast.FuncDecl); ok && f.Recv == nil && f.Name.Name != "TestMain" && testName.MatchString(f.Name.Name) {
+				tests = append(tests, f.Name.Name)
+			}
 		}
 	}
 	return tests, nil

@@ -21,6 +21,7 @@ import (
 
 var (
 	firstSeed   = flag.Uint64("operator.seed", 0, "the first seed of the operator's tests; 0 draws one")
+	half        = flag.Int("operator.half", 0, "in which half of its incidents TestOperator waits for the alert: 0 or 1")
 	seeds       = flag.Int("operator.seeds", 50, "how many random incidents the operator attends to in each deployment")
 	deployments = flag.String("operator.deployments", "server,roles", "the deployments of the random incidents")
 )
@@ -188,12 +189,12 @@ func TestEachFindingThatCanLoseDataHasAnIncident(t *testing.T) {
 	}
 }
 
-// TestOperator waits for the alert in every second incident. Even and odd seeds choose opposite halves.
+// TestOperator waits for the alert in every second incident. The search runs both halves.
 func TestOperator(t *testing.T) {
 	needPrometheus(t)
 	seed := cmp.Or(*firstSeed, chance.New(t).Uint64N(1<<32))
 	attendAll(t, len(someIncidents), func(i int) (incident, uint64) {
-		if (seed+uint64(i))%2 == 0 {
+		if i%2 == *half {
 			return someIncidents[i].waitingForAlert(), seed
 		}
 		return someIncidents[i], seed
