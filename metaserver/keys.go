@@ -38,6 +38,7 @@ const bindOldKeysEvery = time.Second
 
 // bindOldKeys ends when this server has led a migrated store and bound its keys, or with ctx.
 func (s *Server) bindOldKeys(ctx context.Context) {
+	var loggedAt time.Time
 	for sleep.ToTick(ctx, bindOldKeysEvery) {
 		if !s.IsLeader() {
 			continue
@@ -46,9 +47,9 @@ func (s *Server) bindOldKeys(ctx context.Context) {
 		if areBound {
 			return
 		}
-		if err != nil && ctx.Err() == nil && s.IsLeader() {
+		if err != nil && ctx.Err() == nil && s.IsLeader() && time.Since(loggedAt) >= maintainKeysEvery {
 			s.cfg.Logger.Info("some keys were not bound to the owners of their buckets; will try again", "error", err)
-			sleep.For(ctx, maintainKeysEvery)
+			loggedAt = time.Now()
 		}
 	}
 }
