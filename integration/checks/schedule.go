@@ -106,6 +106,10 @@ func (s *scheduler) mayStart(j job) bool {
 	if j.isPartOfLarge() {
 		return len(s.runningLarge) == 0 && s.runningParts < mostParts
 	}
+	// The race detector needs several times the CPU within the same timeouts, so its jobs wait until the others have ended.
+	if j.has(withRace) && s.running > s.runningBursts {
+		return false
+	}
 	return !j.hasBursts() || s.runningBursts < mostWithBursts
 }
 

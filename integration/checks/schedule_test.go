@@ -87,6 +87,21 @@ func TestFewJobsWithBurstsRunAtOnce(t *testing.T) {
 	}
 }
 
+func TestTheRaceDetectorWaitsForOtherJobs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		plain, raced := job{pkg: "plain"}, job{pkg: "raced", words: []string{withRace}}
+		if raced.rank() <= plain.rank() {
+			t.Error("other jobs would start beside it")
+		}
+		begun := time.Now()
+		s := scheduler{cores: 2, mayBegin: always, sampleLoad: func() float64 { return 0 }}
+		s.run([]job{plain, raced, raced}, func(job) { time.Sleep(time.Hour) })
+		if took := time.Since(begun).Truncate(time.Hour); took != 2*time.Hour {
+			t.Errorf("two rounds of an hour have taken %v", took)
+		}
+	})
+}
+
 func TestJobsWithoutTimeoutsRunOnABusyMachine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()

@@ -64,5 +64,8 @@ func (j job) hasBursts() bool {
 
 func (j job) rank() int {
 	order := slices.Concat(measuresTime, hasManyClusters, takesLong, []string{j.pkg})
+	if j.has(withRace) {
+		return len(order)
+	}
 	return slices.IndexFunc(order, j.matches)
 }
