@@ -81,7 +81,6 @@ type options struct {
 	metadata       []*pb.Meta
 	// headers has the values of WithCacheControl and the like, by their metadata keys.
 	headers      map[string]string
-	labels       *pb.Labels
 	attributes   *pb.Attributes
 	noAttributes bool
 	lock         *pb.LockChange

@@ -146,6 +146,7 @@ const (
 	PathNodeKeys         = "/v1/node/keys"
 	PathClusterStatus    = "/v1/status"
 	PathClusterSet       = "/v1/cluster/set"
+	PathRedundancyPlan   = "/v1/redundancy/plan"
 	PathLastResort       = "/v1/cluster/last-resort"
 	PathExplain          = "/v1/explain"
 	PathWorkList         = "/v1/work/list"

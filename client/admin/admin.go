@@ -135,9 +135,14 @@ func (a *Client) Findings(ctx context.Context, stale bool) (*pb.FindingsAnswer, 
 // SetRedundancy changes the cluster's replication factor, its write quorum or both, and returns the old and the new
 // values. An empty request changes nothing. Existing blocks gain or lose copies afterwards, in the job that the
 // response names. It fails with [protocol.PreconditionFailed] if the cluster has too few nodes, and with
-// [protocol.InvalidArgument] if the quorum would be above the replication factor.
+// [protocol.InvalidArgument] if the quorum would be above the replication factor. See also [Client.PlanRedundancy].
 func (a *Client) SetRedundancy(ctx context.Context, q *pb.ClusterSetRequest) (*pb.ClusterSetAnswer, error) {
 	return call[pb.ClusterSetAnswer](ctx, a, protocol.PathClusterSet, q)
+}
+
+// PlanRedundancy is [client.Client.PlanRedundancy] for the cluster's replication factor.
+func (a *Client) PlanRedundancy(ctx context.Context, q *pb.ClusterSetRequest) (*pb.RedundancyPlan, error) {
+	return call[pb.RedundancyPlan](ctx, a, protocol.PathRedundancyPlan, &pb.RedundancyPlanRequest{Cluster: q})
 }
 
 // Plan shows what the changes would do to the layout. Without changes, it shows what a

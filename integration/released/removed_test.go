@@ -10,7 +10,7 @@ import (
 // These lists have what the last release had, and this one has removed or changed on purpose. Each release empties them.
 var (
 	// removedNames has names of the supported packages, such as client.Open or client.Client.Put.
-	removedNames = []string{}
+	removedNames = []string{"client.Client.Renew"}
 	// removedRoutes has the paths of lines in routes.txt.
 	removedRoutes = []string{}
 	// removedSettings has the keys of lines in settings.txt.

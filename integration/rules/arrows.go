@@ -235,16 +235,17 @@ var rooms = []room{
 	{
 		"metaserver/dispatch", []string{
 			"protocol/...", "metaserver/state/...", "metaserver/schedule", "metaserver/replica", "metaserver/dispatch/...",
-			"metaserver/schedule/gc",
+			"metaserver/schedule/gc", "metaserver/space",
 		},
 	},
 	{
 		"metaserver/api", []string{
 			"protocol/...", "metaserver/state/...", "metaserver/replica", "metaserver/schedule", "metaserver/dispatch/...", "metaserver/api/...",
 			"metaserver/schedule/gc", "metaserver/replica/catchup",
-			"metaserver/mirror",
+			"metaserver/mirror", "metaserver/space",
 		},
 	},
+	{"metaserver/space", []string{"protocol", "protocol/pb", "metaserver/state/..."}},
 	{"metaserver/api/minioadmin", []string{"protocol", "protocol/access", "protocol/pb", "metaserver/api/iam"}},
 	{"metaserver/api/iam", []string{"protocol", "protocol/access", "protocol/pb"}},
 	{"metaserver/api/admission", []string{"protocol/...", "metaserver/state/..."}},

@@ -17,6 +17,12 @@ func (a *API) clusterSet(ctx context.Context, q *pb.ClusterSetRequest) (*pb.Clus
 	if err != nil {
 		return nil, err
 	}
+	asked := &pb.ClusterSetRequest{Redundancy: q.GetRedundancy(), Quorum: q.GetQuorum(), AutoRedundancy: q.GetAutoRedundancy(), AutoQuorum: q.GetAutoQuorum()}
+	if proto.Size(asked) > 0 {
+		if _, err := a.redundancyPlan(ctx, &pb.RedundancyPlanRequest{Cluster: q}); err != nil {
+			return nil, err
+		}
+	}
 	if q.GetRequireEncryption() {
 		if err := a.requireEncryption(ctx); err != nil {
 			return nil, err
@@ -27,7 +33,6 @@ func (a *API) clusterSet(ctx context.Context, q *pb.ClusterSetRequest) (*pb.Clus
 			return nil, err
 		}
 	}
-	asked := &pb.ClusterSetRequest{Redundancy: q.GetRedundancy(), Quorum: q.GetQuorum(), AutoRedundancy: q.GetAutoRedundancy(), AutoQuorum: q.GetAutoQuorum()}
 	if proto.Size(asked) > 0 {
 		set := &record.SetRedundancy{IfVersion: cluster.GetSettingsVersion(), Asked: asked}
 		if _, err := a.propose(ctx, &record.Command{Body: &record.Command_SetRedundancy{SetRedundancy: set}}); err != nil {

@@ -5,28 +5,11 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/api/survival"
+	"github.com/ashlar/ashlar/metaserver/space"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
-
-func orderMarginOf(d *pb.DiskStatus) uint64 {
-	if d.GetNearlyFull() {
-		return max(d.GetRoom().GetBytes(), d.GetRoom().GetOrderMarginBytes())
-	}
-	return d.GetRoom().GetOrderMarginBytes()
-}
-
-// divideRoom returns how many more bytes each node can store if all fill up at once.
-func (d *disksOfNodes) divideRoom() map[uint32]uint64 {
-	roomOfNode := map[uint32]uint64{}
-	for _, f := range d.all {
-		for node, room := range f.roomOfNode {
-			roomOfNode[node] += min(room, f.room/uint64(len(f.roomOfNode)))
-		}
-	}
-	return roomOfNode
-}
 
 // machineLoad is what the loss of a machine would make the others repair.
 type machineLoad struct {
@@ -54,7 +37,7 @@ func findShortfalls(p *state.Placing, redundancy uint32, room map[uint32]uint64)
 	}
 	width := 0
 	for partition := range uint32(protocol.Partitions) {
-		nodes := nodesOfPartition(p, partition, redundancy)
+		nodes := space.NodesOfPartition(p, partition, redundancy)
 		width = max(width, len(nodes))
 		for _, node := range nodes {
 			if m := machines[hostOf[node]]; m != nil {

@@ -63,19 +63,3 @@ func TestWhichLossCouldNotBeRepaired(t *testing.T) {
 		}
 	}
 }
-
-func TestBackgroundWorkHasLessSpace(t *testing.T) {
-	disk := &pb.DiskStatus{Room: &pb.DiskRoom{Bytes: 230, FileSystemFreeBytes: 300, ReserveBytes: 70, OrderMarginBytes: 50}}
-	roomFor := func(margin func(*pb.DiskStatus) uint64) uint64 {
-		d := disksOfNodes{margin: margin}
-		d.add(1, []*pb.DiskStatus{disk})
-		return d.divideRoom()[1]
-	}
-	if orders := roomFor(orderMarginOf); orders != 180 {
-		t.Errorf("%d bytes for orders", orders)
-	}
-	disk.NearlyFull = true
-	if orders := roomFor(orderMarginOf); orders != 0 {
-		t.Errorf("%d bytes for orders on a disk that refuses them", orders)
-	}
-}

@@ -166,6 +166,7 @@ var endpoints = []endpoint{
 	forOperators(protocol.PathNodeSet, inFleet((*fleet.Verbs).NodeSet), operates),
 	forOperators(protocol.PathNodeRemove, inFleet((*fleet.Verbs).NodeRemove), operates),
 	forOperators(protocol.PathClusterSet, (*API).clusterSet, operates),
+	forOperators(protocol.PathRedundancyPlan, (*API).redundancyPlan, inspects, checkNoDelegate),
 	forMetaservers(protocol.PathLastResort, (*API).breakGlass, operates),
 	forOperators(protocol.PathLayoutPlan, inFleet((*fleet.Verbs).LayoutPlan), inspects),
 	forOperators(protocol.PathLayoutApply, inFleet((*fleet.Verbs).LayoutApply), operates),

@@ -114,9 +114,11 @@ func (d *Dispatcher) DescribeNodes(ctx context.Context, nodes []*pb.NodeInfo) er
 		seen.Describe(n.Node)
 		n.ObservedUsedBytes, n.ObservedFreeBytes, n.Full = seen.Used, seen.Free, seen.Full
 	}
-	if d.leading.Load() == nil {
+	l := d.leading.Load()
+	if l == nil {
 		return nil
 	}
+	defer noteSmallNodes(nodes, l.health.WhyJoinsWait())
 	return d.readWithObservation(ctx, func(r state.Reader, obs schedule.Observation) error {
 		classes, err := schedule.FindClassesWithoutSpace(r, obs)
 		if err != nil {
@@ -129,6 +131,14 @@ func (d *Dispatcher) DescribeNodes(ctx context.Context, nodes []*pb.NodeInfo) er
 		}
 		return schedule.ExplainNodes(r, obs, nodes)
 	})
+}
+
+func noteSmallNodes(nodes []*pb.NodeInfo, why string) {
+	for _, n := range nodes {
+		if why != "" && n.GetNode().GetState() == pb.NodeState_NODE_STATE_JOINING && n.GetNode().GetReachable() {
+			n.IsTooSmall, n.WaitsFor = true, "more space: with it, "+why
+		}
+	}
 }
 
 // Jobs lists the jobs that move blocks, with the speeds that this leadership has measured,

@@ -26,8 +26,7 @@ type coder struct {
 	// whyNoParityOrder is the reason why this plan starts no new stripes; empty if it may.
 	whyNoParityOrder string
 	// overdue are stripes to be replaced whose blocks have timed out waiting for a new stripe to fill.
-	overdue  []overdueStripe
-	leftOver []byte
+	overdue []overdueStripe
 }
 
 // overdueStripe is a stripe whose live blocks have waited too long for a replacement stripe. They fall back to
@@ -79,9 +78,6 @@ func (p *planner) planCoding() error {
 		if !slices.ContainsFunc(s.pools, func(p *pool) bool { return p.filled }) {
 			addStripe(&p.ends, s.id)
 		}
-	}
-	for _, hashes := range p.splitHashes(c.leftOver) {
-		p.addCommand(&record.Command{Body: &record.Command_LeaveOver{LeaveOver: &record.LeaveOver{Hashes: hashes}}})
 	}
 	return nil
 }
@@ -189,15 +185,22 @@ func (c *coder) waitForLayout(code protocol.Code, h protocol.Hash, b *record.Blo
 
 // leaveOver marks a block without a stripe for replication, with as many copies as match the redundancy of its erasure
 // code. It returns blocked if the block is already marked.
-func (c *coder) leaveOver(h protocol.Hash, b *record.Block) verdict {
+func (p *planner) leaveOver(h protocol.Hash, b *record.Block) verdict {
 	switch {
 	case b.LeftOver:
 		return blocked
-	case len(c.leftOver) >= maxCommands*c.obs.Limits.Batch*protocol.HashSize:
+	case len(p.leftOver) >= maxCommands*p.obs.Limits.Batch*protocol.HashSize:
 		return full
 	}
-	c.leftOver = append(c.leftOver, h[:]...)
+	p.leftOver = append(p.leftOver, h[:]...)
 	return acted
+}
+
+func (p *planner) flushLeftOver() error {
+	for _, hashes := range p.splitHashes(p.leftOver) {
+		p.addCommand(&record.Command{Body: &record.Command_LeaveOver{LeaveOver: &record.LeaveOver{Hashes: hashes}}})
+	}
+	return nil
 }
 
 func (c *coder) poolOf(lane uint32) *pool {

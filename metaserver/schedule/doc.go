@@ -56,8 +56,10 @@
 //     clock, observation or response costs time, never data.
 //   - Moves keep zones. Data that survives the loss of any one zone still does after each move, in whichever sequence
 //     the orders end, unless the layout itself does not survive it.
-//   - Clients keep space. A nearly full node gets only what one more failure would destroy, and what frees the space of
+//   - Clients keep space. A nearly full node gets only what has lost its redundancy, and what frees the space of
 //     deleted blocks (reserve.go).
+//   - Add before dropping. A change of redundancy never takes a block below the lower of its old and new redundancy
+//     (conversions.go).
 //   - One at a time. No order is planned for a block on a node while another order for the
 //     same block and node is in flight.
 //   - Flow control. No node gets more orders than its free slots or than the settings allow. A

@@ -90,6 +90,9 @@ func (m *mover) moveBlock(w state.DueWork) (verdict, error) {
 		m.addWaiting(state.ClassMove, w.Lane, 1, why)
 		return blocked, nil
 	}
+	if m.keepsCopiesUntilCoded(b, &s) {
+		return m.keepCopies(w, b), nil
+	}
 	return m.addDrops(&m.drops, w.Hash, m.listDroppable(w.Hash, b, s.Elsewhere)), nil
 }
 
@@ -97,6 +100,9 @@ func (m *mover) moveBlock(w state.DueWork) (verdict, error) {
 func (p *planner) whySurplusStays(h protocol.Hash, b *record.Block, s *state.Standing) string {
 	if len(s.Elsewhere) > 0 && len(p.listDroppable(h, b, s.Elsewhere)) == 0 {
 		return whyZoneIsKept
+	}
+	if p.awaitsConversion(b) {
+		return whyConversionKeepsCopies
 	}
 	return p.whyDropWaits(&p.obs, b, s.Targets)
 }

@@ -21,7 +21,7 @@ func NextPlan(r state.Reader, obs Observation) (Plan, error) {
 	p := &planner{planningState: pic, obs: obs}
 	p.openBatches()
 	for _, class := range []func(*planner) error{
-		(*planner).planBackupOfAll, (*planner).planDeletes, (*planner).planTransfers,
+		(*planner).planBackupOfAll, (*planner).planDeletes, (*planner).planTransfers, (*planner).flushLeftOver,
 		(*planner).planCondemn, (*planner).planReap, (*planner).planCleaning,
 	} {
 		if err := class(p); err != nil {
@@ -47,6 +47,10 @@ type planner struct {
 	actions int
 	// shortOfSpace lists the nodes whose garbage does not wait for its grace period (space.go).
 	shortOfSpace []uint32
+	// leftOver has the hashes of the blocks that get copies in place of their erasure code.
+	leftOver []byte
+	// conversionTarget caches state.HighestConversionTarget.
+	conversionTarget *uint32
 }
 
 // batch collects the work orders for one node. slots is how many the node accepts. Deletes and other orders each get at

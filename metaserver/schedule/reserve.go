@@ -55,13 +55,20 @@ func (p *planningState) keepsItsFiles(obs *Observation) func(*Node) bool {
 	return func(n *Node) bool { return !n.Overdue && !p.isNodeLost(obs, uint32(n.ID)) }
 }
 
-// isOnLastCopy reports whether one more failure would destroy a block that is meant to survive it.
+// isOnLastCopy reports whether one more failure would destroy a block that has lost its redundancy.
 func (p *planningState) isOnLastCopy(obs *Observation, b *record.Block) bool {
 	if b.GetPhase() != record.Block_LIVE {
 		return false
 	}
 	strength, wanted := p.strengthOn(obs, b, p.keepsItsFiles(obs))
-	return strength <= 1 && wanted > 1
+	return strength <= 1 && wanted > 1 && hasLostRedundancy(b, strength)
+}
+
+// hasLostRedundancy tells a block that was weakened to this strength from one whose replication factor was raised. The
+// copies of that one are merely wanted, and must not take the clients' space.
+func hasLostRedundancy(b *record.Block, strength int) bool {
+	hadStripe := slices.ContainsFunc(b.Stripes, func(l *record.StripeLink) bool { return !isFormingLink(l) })
+	return b.LostRedundancy || len(b.Copies) > strength || hadStripe
 }
 
 // isLastShard reports whether a shard is lost, and its stripe would not survive the loss of another.
@@ -85,9 +92,12 @@ func (p *planner) orderIntoReserve(b *record.Block, w state.DueWork, isUrgent bo
 }
 
 // findReserve returns the node whose reserve takes a copy of the block, or 0. Besides an urgent block, one that leaves a
-// stripe with deleted blocks may use it, because the end of the stripe frees space.
+// stripe with deleted blocks may use it, because the end of the stripe frees space. That does not hold for a block that is
+// converted to copies or to another code.
 func (p *planner) findReserve(b *record.Block, w state.DueWork, isUrgent bool) uint32 {
-	ending := slices.DeleteFunc(slices.Clone(b.Stripes), func(l *record.StripeLink) bool { return l.State != pb.StripeState_STRIPE_STATE_ENDING })
+	ending := slices.DeleteFunc(slices.Clone(b.Stripes), func(l *record.StripeLink) bool {
+		return l.State != pb.StripeState_STRIPE_STATE_ENDING || l.Code != uint32(state.BlockCode(b))
+	})
 	leavesStripe := slices.ContainsFunc(p.seatsOf(ending), func(s seat) bool { return p.freesSpace(s.stripe) })
 	if !isUrgent && !leavesStripe {
 		return 0

@@ -100,7 +100,7 @@ func (p *planner) findSubstitute(h protocol.Hash, b *record.Block, s *state.Stan
 // listSubstituted lists the draining nodes whose copies of a block can be dropped, because fallback nodes hold copies
 // in place of full target nodes.
 func (p *planner) listSubstituted(h protocol.Hash, b *record.Block, s *state.Standing) (nodes []uint32) {
-	if !p.allowsSubstitutes() || !slices.ContainsFunc(p.obs.Nodes, respondsWithoutSpace) {
+	if !p.allowsSubstitutes() || !slices.ContainsFunc(p.obs.Nodes, respondsWithoutSpace) || p.awaitsConversion(b) {
 		return nil
 	}
 	// IsSubstituted checks whether the shards' nodes respond only if the stripe is degraded.

@@ -78,8 +78,22 @@ func (a *applier) refreshFootprint(d *draft) footprint {
 		// After the replication factor was lowered, the rebalancing scan may finish before reindexing reaches this record.
 		redundancy = a.currentRedundancy(d.row)
 	}
+	if a.level() >= 11 {
+		d.row.LostRedundancy = a.hasLostRedundancy(d, redundancy)
+	}
 	d.row.Moving = a.wantedMark(d, d.swept || a.hasNewSurplus(d, redundancy) || a.hasNewStray(d, redundancy) || a.isFoundElsewhere(d) || a.lacksZones(d))
 	return footprintOf(d.row, limits)
+}
+
+// hasLostRedundancy computes the field of that name. A drop never leaves fewer copies than the replication factor, so
+// any other fall is a loss.
+func (a *applier) hasLostRedundancy(d *draft, redundancy uint32) bool {
+	copies := len(d.row.Copies)
+	if d.row.Phase != record.Block_LIVE || copies > 1 || redundancy <= 1 {
+		return false
+	}
+	isNew := d.before.tally.phase != record.Block_LIVE
+	return d.row.LostRedundancy || isNew || copies < len(d.before.copies)
 }
 
 // hasNewSurplus reports whether this change gives the block more copies than its replication factor (R) asks for. The

@@ -107,7 +107,7 @@ func (a *applier) dropWeakRedundancy(bucket string, row *record.Bucket) {
 	}
 	copyRedundancy(row, &record.Bucket{})
 	if a.isConverting(bucket) {
-		a.beginConversion(bucket)
+		a.beginConversion(bucket, false)
 	}
 }
 

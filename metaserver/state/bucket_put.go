@@ -19,6 +19,9 @@ func (f *request) addPutBucket(q *record.PutBucket) {
 	if asked.CodeWrites != nil {
 		f.addNumber(340).addFlag(*asked.CodeWrites)
 	}
+	if asked.AcceptLessRedundancy {
+		f.addNumber(1440)
+	}
 }
 
 func validatePutBucket(q *record.PutBucket) error {
@@ -34,8 +37,8 @@ func validatePutBucket(q *record.PutBucket) error {
 
 // putBucket sets a bucket's trash, redundancy and code, if its settings are still those that the change was based on.
 // So a delayed duplicate of a change is refused as Changed. New settings apply to objects that are written or deleted
-// from now on. Objects in the trash keep their due time, and existing objects keep their replication factor unless a
-// conversion begins.
+// from now on. Objects in the trash keep their due time, and a conversion gives existing objects the new
+// redundancy.
 func (a *applier) putBucket(q *record.PutBucket) *record.Result {
 	row := a.bucketRow(q.Bucket)
 	if err := cmp.Or(a.checkBucketVersion(row, q.IfVersion), a.guardCode(row, q)); err != nil {
@@ -46,6 +49,7 @@ func (a *applier) putBucket(q *record.PutBucket) *record.Result {
 		{Name: "redundancy", Before: uint64(row.Redundancy), After: uint64(q.Redundancy)},
 		{Name: "code", Before: uint64(row.Code), After: uint64(q.Code)},
 		{Name: "accept_zone_loss", After: numberOf(q.AcceptZoneLoss && q.Code != 0)},
+		{Name: "accept_less_redundancy", After: numberOf(q.MayWeaken)},
 		{Name: "code_writes", Before: numberOf(row.CodeWrites), After: numberOf(q.CodeWrites)},
 	}
 	switchesTrash := (row.TrashKeepMs > 0) != (q.TrashKeepMs > 0)

@@ -66,7 +66,7 @@ func (a *applier) bringBucketBack(bucket string, d *record.DeletedBucket) {
 	if wasDropped := askedByBucket(name) == 0 && a.hasWeakRedundancy(row); !wasDropped {
 		copyRedundancy(row, name)
 	} else if a.isConverting(bucket) {
-		a.beginConversion(bucket)
+		a.beginConversion(bucket, false)
 	}
 	row.Adopted, row.Created, row.CreatedUnixMs = cmp.Or(row.Adopted, a.nextVersion()), a.nextVersion(), cmp.Or(row.CreatedUnixMs, a.nowUnixMs)
 	row.SettingKinds, row.Shows, row.WebsiteHistory = 0, nil, nil

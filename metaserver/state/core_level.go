@@ -112,6 +112,8 @@ import (
 //	   an imported noncurrent version is hidden until the next one arrives (import_provisional.go)
 //	   existing objects get a higher replication factor of their bucket (stripe_convert.go, stripe_convertsearch.go)
 //	11 a member that does not support it is refused, as at every level
+//	   a conversion also takes copies, and weakens objects only with consent (stripe_convert.go)
+//	   a block on its last copy says whether it has lost the others (block_draft.go)
 const FeatureLevel = 11
 
 // Level returns the current feature level; 0 before Bootstrap.

@@ -326,6 +326,10 @@ const (
 	UndoSkipsUndone
 	// UndoNoticesChange: an undo that needs several steps for a name begins again if the name has changed in between.
 	UndoNoticesChange
+	// WeakeningNeedsConsent: a conversion leaves an object that would survive fewer failures, unless an operator has accepted that.
+	WeakeningNeedsConsent
+	// ConsentEndsWithItsTarget: that consent does not pass to the conversion to another redundancy.
+	ConsentEndsWithItsTarget
 
 	ruleEnd
 )

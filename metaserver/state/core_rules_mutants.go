@@ -68,6 +68,7 @@ var ruleNames = [ruleEnd]string{
 	FloorForParity: "FloorForParity", BornIsNew: "BornIsNew", ClaimSealsForm: "ClaimSealsForm",
 	BornIsPrivate: "BornIsPrivate", SharedKeepsCopies: "SharedKeepsCopies", UncheckedIsPrivate: "UncheckedIsPrivate",
 	BornParityTwice: "BornParityTwice", DropNeedsSealed: "DropNeedsSealed",
+	WeakeningNeedsConsent: "WeakeningNeedsConsent", ConsentEndsWithItsTarget: "ConsentEndsWithItsTarget",
 	CopyOwnsInline: "CopyOwnsInline", LossLeavesGap: "LossLeavesGap",
 	UndoNeedsLink: "UndoNeedsLink", UndoSparesTags: "UndoSparesTags", UndoSkipsUndone: "UndoSkipsUndone", UndoNoticesChange: "UndoNoticesChange",
 }

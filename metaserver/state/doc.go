@@ -104,7 +104,7 @@
 // docs/internals/stripes.md describes. A block's record repeats its part of each stripe
 // (stripe_links.go), so marks and sweeps move shards as they move copies. Only stripe_draft.go
 // changes the rows of stripes. stripe_strength.go expresses a stripe's redundancy in copies. When a bucket's
-// code changes, a conversion changes what the references of its objects ask for (stripe_convert.go).
+// code or replication factor changes, a conversion changes what the references of its objects ask for (stripe_convert.go).
 //
 // # Audit
 //

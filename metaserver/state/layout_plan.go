@@ -92,7 +92,7 @@ func tooFewNodesError(cluster *record.Cluster, left int) error {
 	highest := HighestRedundancy(cluster)
 	ways := "add nodes first"
 	if asked := cluster.Counters.GetReferencesByRedundancy(); highest > cluster.Settings.GetRedundancy() {
-		ways += fmt.Sprintf(", or lower the replication factor of the buckets whose %d block references ask for %d copies (`ashlar bucket set --copies`, then `ashlar bucket renew`)",
+		ways += fmt.Sprintf(", or lower the replication factor of the buckets whose %d block references ask for %d copies (`ashlar bucket set --copies`)",
 			asked[highest], highest)
 	}
 	return protocol.Errorf(protocol.PreconditionFailed, "%d nodes would be left to hold %d copies of a block; %s", left, highest, ways)

@@ -46,6 +46,20 @@ func askedByBucket(row *record.Bucket) uint32 { return cmp.Or(row.Code, row.Redu
 // CopiesLike returns the number of copies that tolerates as many failures as an erasure code.
 func CopiesLike(code protocol.Code) uint32 { return uint32(code.Parity()) + 1 }
 
+// WorthOf returns the number of copies that tolerates as many failures as a replication factor or an erasure code.
+func WorthOf(redundancy uint32) uint32 {
+	copies, code := SplitRedundancy(redundancy)
+	return max(copies, CopiesLike(code))
+}
+
+// CopiesUntilCoded returns the number of copies that is worth as much as the erasure code that a block waits for, or 0.
+func CopiesUntilCoded(b *record.Block) uint32 {
+	if code, _ := askedCode(b); code != 0 && !isSealedIn(b) {
+		return CopiesLike(code)
+	}
+	return 0
+}
+
 // askedCode returns the strongest erasure code that references to a block request, and how many references request any
 // code. The code with the most parity shards wins, then the one with the fewest data shards.
 func askedCode(b *record.Block) (best protocol.Code, refs uint64) {

@@ -9,9 +9,10 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// A conversion switches the block references of a bucket's existing objects to the bucket's erasure code, from a code
-// back to replication, or to a higher replication factor. Nothing else about an object changes, so it gets no new
-// version and no event. Background work then codes or copies the blocks.
+// A conversion switches the block references of a bucket's existing objects to the bucket's erasure code or replication
+// factor. Nothing else about an object changes, so it gets no new version and no event. Background work then codes,
+// copies or drops the blocks. An object that would survive fewer failures stays as it is, unless an operator has accepted
+// that for this conversion.
 //
 // An object and each page of its block list record the redundancy of their own block references, so a half-converted
 // object can be deleted safely. One scan visits all objects. An object that appears in the part already scanned
@@ -34,8 +35,14 @@ func validateConvertStep(q *record.ConvertStep) error {
 	return cmp.Or(protocol.CheckBucket(q.Bucket), validateBatch(int(q.Count)))
 }
 
-// needsConversion is false for a lower replication factor, which applies only to new objects.
+// LowersCopiesLevel is the feature level from which a conversion can take copies from existing objects, and needs consent
+// to weaken them.
+const LowersCopiesLevel = 11
+
 func (a *applier) needsConversion(from, to uint32) bool {
+	if a.level() >= LowersCopiesLevel {
+		return from != to
+	}
 	changesCode := from != to && max(from, to) > protocol.MaxRedundancy
 	return changesCode || a.addsCopies(from, to)
 }
@@ -89,9 +96,14 @@ func (a *applier) convertReturned(bucket string, o *record.Object) {
 // convertChanged begins the conversion, if any, that a change of the bucket's row calls for.
 func (a *applier) convertChanged(row *record.Bucket, q *record.PutBucket) {
 	from, to := askedByBucket(row), cmp.Or(q.Code, q.Redundancy)
+	running := &record.Conversion{}
+	isConverting := a.hasConversions() && a.load(keyConversion(q.Bucket), running)
+	// A conversion of the gateways' bucket would take the erasure code from the parts of multipart uploads.
+	isAsked := a.level() >= LowersCopiesLevel && (from != to || q.MayWeaken) && q.Bucket != protocol.GatewayBucket
 	switch {
-	case q.Convert && len(a.cluster.Codes) > 0, from != to && a.isConverting(q.Bucket):
-		a.beginConversion(q.Bucket)
+	case isAsked, q.Convert && len(a.cluster.Codes) > 0, from != to && isConverting:
+		keepsConsent := from == to || !a.m.enforces(ConsentEndsWithItsTarget)
+		a.beginConversion(q.Bucket, q.MayWeaken || running.MayWeaken && keepsConsent)
 	case a.addsCopies(from, to) && q.Bucket != protocol.GatewayBucket && a.findConvertedRow(q.Bucket, nil) != nil:
 		a.askForPass(q.Bucket)
 	}
@@ -107,10 +119,10 @@ func (a *applier) askForPass(bucket string) {
 
 // beginConversion starts converting a bucket's objects to its current redundancy, replacing any running conversion. It
 // does nothing if the bucket has no objects.
-func (a *applier) beginConversion(bucket string) {
+func (a *applier) beginConversion(bucket string, mayWeaken bool) {
 	if first := a.findConvertedRow(bucket, nil); first != nil {
 		a.takeVersion()
-		a.store(keyConversion(bucket), &record.Conversion{Cursor: first})
+		a.store(keyConversion(bucket), &record.Conversion{Cursor: first, MayWeaken: mayWeaken})
 	}
 }
 
@@ -193,7 +205,7 @@ func (s *convertStep) convertRow(key []byte) (done bool) {
 	stored, o := s.loadOwner(key)
 	to, isLeft := o.Redundancy, false
 	if o.BlockCount > 0 && s.needsConversion(o.Redundancy, s.asked) {
-		if isLeft = s.isLocked(o) && s.weakens(o.Redundancy); !isLeft {
+		if isLeft = s.isLocked(o) && s.weakensLocked(o.Redundancy); !isLeft && !s.lacksConsent(o.Redundancy) {
 			to = s.asked
 		}
 	}
@@ -282,9 +294,16 @@ func (s *convertStep) spend(count int) {
 	s.applied++
 }
 
-// weakens reports whether the conversion would leave a block, even temporarily, with less fault tolerance than its old
-// redundancy, from.
-func (s *convertStep) weakens(from uint32) bool {
+// lacksConsent reports whether an object with the redundancy from would survive fewer failures, which nobody has accepted.
+func (s *convertStep) lacksConsent(from uint32) bool {
+	clusters := s.cluster.Settings.Redundancy
+	isWeaker := WorthOf(cmp.Or(s.asked, clusters)) < WorthOf(cmp.Or(from, clusters))
+	return isWeaker && !s.MayWeaken && s.level() >= LowersCopiesLevel && s.m.enforces(WeakeningNeedsConsent)
+}
+
+// weakensLocked reports whether the log could leave a block, even temporarily, with less fault tolerance than its old
+// redundancy, from. A lock does not rely on the leader to keep the copies meanwhile.
+func (s *convertStep) weakensLocked(from uint32) bool {
 	if !s.m.enforces(LockKeepsRedundancy) {
 		return false
 	}
@@ -293,7 +312,7 @@ func (s *convertStep) weakens(from uint32) bool {
 	copies, code := SplitRedundancy(cmp.Or(s.asked, clusters))
 	switch {
 	case code == 0:
-		return copies < CopiesLike(oldCode)
+		return copies < max(oldCopies, CopiesLike(oldCode))
 	case s.placing().CheckCode(code, false) != nil:
 		return true
 	case oldCode == 0: // Until it is coded, a block has the cluster's copies.

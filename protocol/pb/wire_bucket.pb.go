@@ -1741,9 +1741,11 @@ type BucketSetRequest struct {
 	// In place of code: the cheapest one that survives as much as the bucket's copies.
 	AutoCode bool `protobuf:"varint,102,opt,name=auto_code,json=autoCode,proto3" json:"auto_code,omitempty"`
 	// As in BucketInfo. It needs a code, and ends with the code. With it, auto_code prefers 2, 4 or 8 data blocks.
-	CodeWrites    *bool `protobuf:"varint,340,opt,name=code_writes,json=codeWrites,proto3,oneof" json:"code_writes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	CodeWrites *bool `protobuf:"varint,340,opt,name=code_writes,json=codeWrites,proto3,oneof" json:"code_writes,omitempty"`
+	// Allow that existing objects survive fewer failures afterwards.
+	AcceptLessRedundancy bool `protobuf:"varint,1440,opt,name=accept_less_redundancy,json=acceptLessRedundancy,proto3" json:"accept_less_redundancy,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *BucketSetRequest) Reset() {
@@ -1835,6 +1837,13 @@ func (x *BucketSetRequest) GetAutoCode() bool {
 func (x *BucketSetRequest) GetCodeWrites() bool {
 	if x != nil && x.CodeWrites != nil {
 		return *x.CodeWrites
+	}
+	return false
+}
+
+func (x *BucketSetRequest) GetAcceptLessRedundancy() bool {
+	if x != nil {
+		return x.AcceptLessRedundancy
 	}
 	return false
 }
@@ -2295,7 +2304,7 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12#\n" +
 	"\n" +
 	"has_hidden\x18\xc8\x01 \x01(\bH\x00R\thasHidden\x88\x01\x01B\r\n" +
-	"\v_has_hidden\"\x91\x03\n" +
+	"\v_has_hidden\"\xc8\x03\n" +
 	"\x10BucketSetRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12'\n" +
 	"\rtrash_keep_ms\x18\x02 \x01(\x04H\x00R\vtrashKeepMs\x88\x01\x01\x12#\n" +
@@ -2309,7 +2318,8 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\x10accept_zone_loss\x18e \x01(\bR\x0eacceptZoneLoss\x12\x1b\n" +
 	"\tauto_code\x18f \x01(\bR\bautoCode\x12%\n" +
 	"\vcode_writes\x18\xd4\x02 \x01(\bH\x03R\n" +
-	"codeWrites\x88\x01\x01B\x10\n" +
+	"codeWrites\x88\x01\x01\x125\n" +
+	"\x16accept_less_redundancy\x18\xa0\v \x01(\bR\x14acceptLessRedundancyB\x10\n" +
 	"\x0e_trash_keep_msB\r\n" +
 	"\v_redundancyB\a\n" +
 	"\x05_codeB\x0e\n" +

@@ -1474,6 +1474,18 @@ func (m *BucketSetRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.AcceptLessRedundancy {
+		i--
+		if m.AcceptLessRedundancy {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x5a
+		i--
+		dAtA[i] = 0x80
+	}
 	if m.CodeWrites != nil {
 		i--
 		if *m.CodeWrites {
@@ -2406,6 +2418,9 @@ func (m *BucketSetRequest) SizeVT() (n int) {
 		n += 3
 	}
 	if m.CodeWrites != nil {
+		n += 3
+	}
+	if m.AcceptLessRedundancy {
 		n += 3
 	}
 	n += len(m.unknownFields)
@@ -6513,6 +6528,26 @@ func (m *BucketSetRequest) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 			}
 			b := bool(v != 0)
 			m.CodeWrites = &b
+		case 1440:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AcceptLessRedundancy", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.AcceptLessRedundancy = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

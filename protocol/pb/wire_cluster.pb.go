@@ -1716,9 +1716,11 @@ type ClusterSetRequest struct {
 	// As in ClusterStatus; 0 leaves it unchanged.
 	DefaultBlockSize uint32 `protobuf:"varint,730,opt,name=default_block_size,json=defaultBlockSize,proto3" json:"default_block_size,omitempty"`
 	// HELD holds the upgrade, PENDING ends the hold, and FINALIZING finalizes it. UNKNOWN leaves it unchanged.
-	Upgrade       Upgrade_State `protobuf:"varint,900,opt,name=upgrade,proto3,enum=ashlar.v1.Upgrade_State" json:"upgrade,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Upgrade Upgrade_State `protobuf:"varint,900,opt,name=upgrade,proto3,enum=ashlar.v1.Upgrade_State" json:"upgrade,omitempty"`
+	// Allow that existing objects survive fewer failures afterwards.
+	AcceptLessRedundancy bool `protobuf:"varint,1440,opt,name=accept_less_redundancy,json=acceptLessRedundancy,proto3" json:"accept_less_redundancy,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *ClusterSetRequest) Reset() {
@@ -1805,6 +1807,13 @@ func (x *ClusterSetRequest) GetUpgrade() Upgrade_State {
 		return x.Upgrade
 	}
 	return Upgrade_UNKNOWN
+}
+
+func (x *ClusterSetRequest) GetAcceptLessRedundancy() bool {
+	if x != nil {
+		return x.AcceptLessRedundancy
+	}
+	return false
 }
 
 type ClusterSetAnswer struct {
@@ -3764,7 +3773,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\tFINALIZED\x10\x04\x12\r\n" +
 	"\tMIGRATING\x10\x05B\n" +
 	"\n" +
-	"\b_left_ms\"\xe2\x02\n" +
+	"\b_left_ms\"\x99\x03\n" +
 	"\x11ClusterSetRequest\x12\x1e\n" +
 	"\n" +
 	"redundancy\x18\x01 \x01(\rR\n" +
@@ -3777,7 +3786,8 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\vnew_buckets\x18\xd4\x02 \x01(\v2\x15.ashlar.v1.NewBucketsR\n" +
 	"newBuckets\x12-\n" +
 	"\x12default_block_size\x18\xda\x05 \x01(\rR\x10defaultBlockSize\x123\n" +
-	"\aupgrade\x18\x84\a \x01(\x0e2\x18.ashlar.v1.Upgrade.StateR\aupgrade\"\x8b\x03\n" +
+	"\aupgrade\x18\x84\a \x01(\x0e2\x18.ashlar.v1.Upgrade.StateR\aupgrade\x125\n" +
+	"\x16accept_less_redundancy\x18\xa0\v \x01(\bR\x14acceptLessRedundancy\"\x8b\x03\n" +
 	"\x10ClusterSetAnswer\x125\n" +
 	"\x06before\x18\x01 \x01(\v2\x1d.ashlar.v1.RedundancySettingsR\x06before\x123\n" +
 	"\x05after\x18\x02 \x01(\v2\x1d.ashlar.v1.RedundancySettingsR\x05after\x12\x14\n" +

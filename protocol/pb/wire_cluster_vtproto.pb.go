@@ -1374,6 +1374,18 @@ func (m *ClusterSetRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.AcceptLessRedundancy {
+		i--
+		if m.AcceptLessRedundancy {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x5a
+		i--
+		dAtA[i] = 0x80
+	}
 	if m.Upgrade != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Upgrade))
 		i--
@@ -3632,6 +3644,9 @@ func (m *ClusterSetRequest) SizeVT() (n int) {
 	}
 	if m.Upgrade != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.Upgrade))
+	}
+	if m.AcceptLessRedundancy {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -8387,6 +8402,26 @@ func (m *ClusterSetRequest) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 					break
 				}
 			}
+		case 1440:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AcceptLessRedundancy", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.AcceptLessRedundancy = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

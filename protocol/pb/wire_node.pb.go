@@ -1317,8 +1317,10 @@ type NodeInfo struct {
 	// Set if the node responds and is full or nearly full: the classes of work in the cluster that wait for space, as
 	// bits like those of paused classes.
 	ClassesWithoutSpace uint32 `protobuf:"varint,1150,opt,name=classes_without_space,json=classesWithoutSpace,proto3" json:"classes_without_space,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// It stays joining, because it would raise the automatic replication factor, and the data would not fit.
+	IsTooSmall    bool `protobuf:"varint,1440,opt,name=is_too_small,json=isTooSmall,proto3" json:"is_too_small,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeInfo) Reset() {
@@ -1468,6 +1470,13 @@ func (x *NodeInfo) GetClassesWithoutSpace() uint32 {
 		return x.ClassesWithoutSpace
 	}
 	return 0
+}
+
+func (x *NodeInfo) GetIsTooSmall() bool {
+	if x != nil {
+		return x.IsTooSmall
+	}
+	return false
 }
 
 type NodeListAnswer struct {
@@ -2009,7 +2018,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x13recovery_public_key\x18\xb6\x02 \x01(\fR\x11recoveryPublicKey\"S\n" +
 	"\x0fNodeListRequest\x12&\n" +
 	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x12\x18\n" +
-	"\aremoved\x18\x02 \x01(\bR\aremoved\"\xdd\x04\n" +
+	"\aremoved\x18\x02 \x01(\bR\aremoved\"\x80\x05\n" +
 	"\bNodeInfo\x12(\n" +
 	"\x04node\x18\x01 \x01(\v2\x14.ashlar.v1.BlockNodeR\x04node\x12\x1a\n" +
 	"\bidentity\x18\x02 \x01(\fR\bidentity\x12\x16\n" +
@@ -2030,7 +2039,9 @@ const file_wire_node_proto_rawDesc = "" +
 	"leftBlocks\x12\x1d\n" +
 	"\n" +
 	"left_bytes\x18\x10 \x01(\x04R\tleftBytes\x123\n" +
-	"\x15classes_without_space\x18\xfe\b \x01(\rR\x13classesWithoutSpace\"i\n" +
+	"\x15classes_without_space\x18\xfe\b \x01(\rR\x13classesWithoutSpace\x12!\n" +
+	"\fis_too_small\x18\xa0\v \x01(\bR\n" +
+	"isTooSmall\"i\n" +
 	"\x0eNodeListAnswer\x12)\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x13.ashlar.v1.NodeInfoR\x05nodes\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"m\n" +

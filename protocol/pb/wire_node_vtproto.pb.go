@@ -1057,6 +1057,18 @@ func (m *NodeInfo) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.IsTooSmall {
+		i--
+		if m.IsTooSmall {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x5a
+		i--
+		dAtA[i] = 0x80
+	}
 	if m.ClassesWithoutSpace != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ClassesWithoutSpace))
 		i--
@@ -2035,6 +2047,9 @@ func (m *NodeInfo) SizeVT() (n int) {
 	}
 	if m.ClassesWithoutSpace != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.ClassesWithoutSpace))
+	}
+	if m.IsTooSmall {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -5396,6 +5411,26 @@ func (m *NodeInfo) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 					break
 				}
 			}
+		case 1440:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field IsTooSmall", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.IsTooSmall = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -86,12 +86,3 @@ func BucketOf(b client.Bucket) Bucket {
 	}
 	return out
 }
-
-// Renewed is what `ashlar bucket renew -o json` prints.
-type Renewed struct {
-	// Seen counts all objects scanned, and Renewed those whose replication factor or erasure code had to be changed.
-	Seen    int64 `json:"seen"`
-	Renewed int64 `json:"renewed"`
-	// Bytes is the sum of the sizes of the renewed objects.
-	Bytes int64 `json:"bytes"`
-}

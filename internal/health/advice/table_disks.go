@@ -44,7 +44,7 @@ var (
 	})
 	WorkWaitsForSpace = define(Kind{
 		code: "work-waits-for-space", severity: warning, topic: topicDisks, page: "recover/disk.md",
-		cause:  "Repair, rebalancing or erasure coding has stopped, so that the remaining space is left for clients.",
+		cause:  "Repair, rebalancing, erasure coding or a higher replication factor has stopped, so that the remaining space is left for clients.",
 		remedy: "Bring lost disks back, add disks, or delete objects.",
 	})
 	DisksShared = define(Kind{

@@ -84,7 +84,7 @@ var (
 	})
 	Converting = define(Kind{
 		code: "converting", severity: note, topic: topicRedundancy,
-		cause:  "The objects of a bucket are being converted between copies and an erasure code, or to a higher replication factor.",
+		cause:  "The objects of a bucket are being converted to its erasure code or replication factor.",
 		remedy: "Nothing.",
 	})
 )

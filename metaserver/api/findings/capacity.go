@@ -1,6 +1,7 @@
 package findings
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -56,6 +57,7 @@ func (j *judge) repairWaitsForSpace() bool {
 
 // judgeWorkWithoutSpace says which background work has stopped in favour of clients.
 func (j *judge) judgeWorkWithoutSpace() {
+	j.judgeSmallNodes()
 	var work []string
 	if j.repairWaitsForSpace() {
 		work = append(work, "repair")
@@ -74,8 +76,53 @@ func (j *judge) judgeWorkWithoutSpace() {
 	}
 	filled := slices.DeleteFunc(slices.Clone(j.nodes), func(n *pb.NodeInfo) bool { return n.GetClassesWithoutSpace() == 0 })
 	next := either(steps{advice.InsertDisk("add disks or blockservers", "")},
-		steps{advice.Run("or delete objects that you no longer need, and then free their space at once", "gc", "run")})
+		steps{advice.Run("or delete objects that you no longer need, and then free their space at once", "gc", "run")}, j.planFewerCopies())
 	j.add(advice.WorkWaitsForSpace, "", next,
-		"%s %s for space on %s; the rest is left for clients, and for blocks that one more failure would destroy",
-		strings.Join(work, " and "), verb, names(filled))
+		"%s %s for space on %s%s; the rest is left for clients, and for blocks that have lost all copies but one",
+		strings.Join(work, " and "), verb, names(filled), j.describeLackingCopies())
+}
+
+// findLackingCopies returns nil if a failure may be the reason for them, because another setting is no remedy then.
+func (j *judge) findLackingCopies() *state.LackingCopies {
+	if len(j.silentNodes())+len(j.brokenNodes()) > 0 {
+		return nil
+	}
+	return j.LackingCopies
+}
+
+func (j *judge) describeLackingCopies() string {
+	lacking := j.findLackingCopies()
+	if lacking == nil {
+		return ""
+	}
+	subject := "the cluster"
+	if len(lacking.Buckets) > 0 {
+		subject = text.Plural(len(lacking.Buckets), "bucket") + " " + listSome(lacking.Buckets)
+	}
+	return fmt.Sprintf(": the replication factor %d of %s needs about %s more", lacking.Wanted, subject, text.Size(lacking.Bytes))
+}
+
+// planFewerCopies only shows the plan, because whoever pastes the step must not lose redundancy by it.
+func (j *judge) planFewerCopies() steps {
+	lacking := j.findLackingCopies()
+	if lacking == nil {
+		return nil
+	}
+	args := []string{"cluster", "set"}
+	if len(lacking.Buckets) > 0 {
+		args = []string{"bucket", "set", lacking.Buckets[0]}
+	}
+	args = append(args, "--copies", fmt.Sprint(lacking.Present), "--dry-run")
+	return steps{advice.Show(fmt.Sprintf("or see what a lower replication factor than %d would free", lacking.Wanted), args...)}
+}
+
+func (j *judge) judgeSmallNodes() {
+	for _, n := range j.nodes {
+		if !n.GetIsTooSmall() {
+			continue
+		}
+		keep := advice.Run("or keep the present replication factor, so that it adds capacity", "cluster", "set", "--copies", fmt.Sprint(j.Status.GetRedundancy()))
+		next := either(steps{advice.InsertDisk("add a disk that is large enough for a copy of all data", "")}, steps{keep})
+		j.add(advice.WorkWaitsForSpace, nodeSubject(n.GetNode()), next, "%s is not used yet, and waits for %s", nodeName(n.GetNode()), n.GetWaitsFor())
+	}
 }

@@ -60,13 +60,25 @@ func (j *judge) isQuorum(nodes []*pb.NodeInfo) bool {
 }
 
 func (j *judge) freeSpace(full ...*pb.NodeInfo) (next steps) {
+	full = slices.DeleteFunc(slices.Clone(full), hasOnlyBlocks)
 	for _, n := range full[:min(len(full), maxNamed)] {
 		path, host := j.DiskPaths[n.GetNode().GetNode()], j.hostOf(n.GetNode())
 		disk := cmp.Or(path, "the disks of blockserver "+numberOf(n.GetNode())) + " on " + host
 		next = append(next, advice.FreeSpace("move the files of other programs off "+disk, path).On(host))
 	}
-	return either(next, steps{advice.InsertDisk("or add disks or blockservers", "")},
-		steps{advice.Run("or delete objects that you no longer need, and then free their space at once", "gc", "run")})
+	add := "add disks or blockservers"
+	if len(next) > 0 {
+		add = "or " + add
+	}
+	return either(next, steps{advice.InsertDisk(add, "")},
+		steps{advice.Run("or delete objects that you no longer need, and then free their space at once", "gc", "run")}, j.planFewerCopies())
+}
+
+// hasOnlyBlocks reports whether a node's blocks and free space explain nine tenths of its capacity. File systems keep
+// some of the rest for themselves.
+func hasOnlyBlocks(n *pb.NodeInfo) bool {
+	capacity := n.GetNode().GetCapacityBytes()
+	return capacity > 0 && n.GetObservedUsedBytes()+n.GetObservedFreeBytes() >= capacity/10*9 && n.GetObservedUsedBytes() >= capacity/2
 }
 
 // judgeNodes reports blockservers that are unreachable or lack a disk, and a cluster with too few blockservers.

@@ -4,17 +4,20 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
+	"github.com/ashlar/ashlar/metaserver/space"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// Config connects a Loop to its leader. Look and Propose are required.
+// Config connects a Loop to its leader. Look, Propose and Disks are required.
 type Config struct {
 	// Look runs fn on the leader's applied state.
 	Look func(ctx context.Context, fn func(state.Reader) error) error
@@ -22,6 +25,8 @@ type Config struct {
 	Propose func(ctx context.Context, cmd *record.Command) (*record.Result, error)
 	// See returns what the pings have shown of a node.
 	See func(protocol.NodeID) Sight
+	// Disks returns the working data folders that a node has last reported.
+	Disks func(node uint32) []*pb.DiskStatus
 	// Changed is called after a command that may change what other background work has to
 	// do.
 	Changed func()
@@ -35,6 +40,8 @@ type Loop struct {
 	cfg   Config
 	paces paces
 	flaps flaps
+	// whyJoinsWait is set while the joining nodes are too small for the data.
+	whyJoinsWait atomic.Value
 }
 
 // New returns a Loop that has observed nothing yet.
@@ -111,7 +118,11 @@ func (l *Loop) planCommands(r state.Reader) (commands []*record.Command, err err
 			commands = append(commands, &record.Command{Body: &record.Command_RemoveNode{RemoveNode: remove}})
 		}
 	}
-	if joining := PlanJoins(v); len(joining) > 0 && len(commands) == 0 {
+	joining, err := l.chooseJoins(r, PlanJoins(v))
+	if err != nil {
+		return nil, err
+	}
+	if len(joining) > 0 && len(commands) == 0 {
 		plan, err := state.PlanLayout(r, joining)
 		if err != nil {
 			return nil, err
@@ -122,6 +133,31 @@ func (l *Loop) planCommands(r state.Reader) (commands []*record.Command, err err
 		}}})
 	}
 	return commands, nil
+}
+
+// chooseJoins leaves out the nodes that would raise the automatic replication factor beyond what fits.
+func (l *Loop) chooseJoins(r state.Reader, joining []*pb.NodeChange) ([]*pb.NodeChange, error) {
+	if len(joining) == 0 {
+		l.whyJoinsWait.Store("")
+		return nil, nil
+	}
+	planner, err := space.NewPlanner(r, l.cfg.Disks)
+	if err != nil {
+		return nil, err
+	}
+	var nodes []uint32
+	for _, c := range joining {
+		nodes = append(nodes, c.Node)
+	}
+	chosen, why := planner.ChooseJoins(nodes)
+	l.whyJoinsWait.Store(why)
+	return slices.DeleteFunc(joining, func(c *pb.NodeChange) bool { return !slices.Contains(chosen, c.Node) }), nil
+}
+
+// WhyJoinsWait returns the plan for which the joining nodes are too small, or "".
+func (l *Loop) WhyJoinsWait() string {
+	why, _ := l.whyJoinsWait.Load().(string)
+	return why
 }
 
 func nodeNames(changes []*pb.NodeChange) string {

@@ -775,9 +775,12 @@ type Block struct {
 	// From feature level 3 on: at most two, the older one first. They keep the block live without refs.
 	Stripes []*StripeLink `protobuf:"bytes,100,rep,name=stripes,proto3" json:"stripes,omitempty"`
 	// It has found no stripe, or has lost its sealed one. So it has as many copies as its code is worth.
-	LeftOver      bool `protobuf:"varint,101,opt,name=left_over,json=leftOver,proto3" json:"left_over,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LeftOver bool `protobuf:"varint,101,opt,name=left_over,json=leftOver,proto3" json:"left_over,omitempty"`
+	// From feature level 11 on: it has at most one copy because it has lost or missed others, and not because its
+	// replication factor was raised.
+	LostRedundancy bool `protobuf:"varint,102,opt,name=lost_redundancy,json=lostRedundancy,proto3" json:"lost_redundancy,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Block) Reset() {
@@ -897,6 +900,13 @@ func (x *Block) GetStripes() []*StripeLink {
 func (x *Block) GetLeftOver() bool {
 	if x != nil {
 		return x.LeftOver
+	}
+	return false
+}
+
+func (x *Block) GetLostRedundancy() bool {
+	if x != nil {
+		return x.LostRedundancy
 	}
 	return false
 }
@@ -1061,7 +1071,7 @@ const file_record_block_proto_rawDesc = "" +
 	"\x04Work\x12\x1a\n" +
 	"\battempts\x18\x01 \x01(\rR\battempts\x12\x14\n" +
 	"\x05cause\x18\x02 \x01(\rR\x05cause\x12\x16\n" +
-	"\x06detail\x18\x03 \x01(\tR\x06detail\"\xcb\x04\n" +
+	"\x06detail\x18\x03 \x01(\tR\x06detail\"\xf4\x04\n" +
 	"\x05Block\x12\x12\n" +
 	"\x04refs\x18\x01 \x01(\x04R\x04refs\x123\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x1d.ashlar.record.v1.Block.PhaseR\x05phase\x12(\n" +
@@ -1078,7 +1088,8 @@ const file_record_block_proto_rawDesc = "" +
 	" \x03(\v2\x17.ashlar.record.v1.LevelR\x06levels\x12;\n" +
 	"\x0funreferenced_at\x18\x14 \x01(\v2\x12.ashlar.v1.VersionR\x0eunreferencedAt\x126\n" +
 	"\astripes\x18d \x03(\v2\x1c.ashlar.record.v1.StripeLinkR\astripes\x12\x1b\n" +
-	"\tleft_over\x18e \x01(\bR\bleftOver\"<\n" +
+	"\tleft_over\x18e \x01(\bR\bleftOver\x12'\n" +
+	"\x0flost_redundancy\x18f \x01(\bR\x0elostRedundancy\"<\n" +
 	"\x05Phase\x12\b\n" +
 	"\x04NONE\x10\x00\x12\b\n" +
 	"\x04LIVE\x10\x01\x12\x10\n" +

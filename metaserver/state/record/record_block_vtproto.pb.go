@@ -693,6 +693,18 @@ func (m *Block) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.LostRedundancy {
+		i--
+		if m.LostRedundancy {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x6
+		i--
+		dAtA[i] = 0xb0
+	}
 	if m.LeftOver {
 		i--
 		if m.LeftOver {
@@ -1246,6 +1258,9 @@ func (m *Block) SizeVT() (n int) {
 		}
 	}
 	if m.LeftOver {
+		n += 3
+	}
+	if m.LostRedundancy {
 		n += 3
 	}
 	n += len(m.unknownFields)
@@ -3248,6 +3263,26 @@ func (m *Block) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				}
 			}
 			m.LeftOver = bool(v != 0)
+		case 102:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LostRedundancy", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.LostRedundancy = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

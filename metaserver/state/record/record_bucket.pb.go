@@ -43,7 +43,9 @@ type PutBucket struct {
 	// Begin a Conversion of the existing objects.
 	Convert bool `protobuf:"varint,102,opt,name=convert,proto3" json:"convert,omitempty"`
 	// From feature level 4 on, and only with a code.
-	CodeWrites    bool `protobuf:"varint,340,opt,name=code_writes,json=codeWrites,proto3" json:"code_writes,omitempty"`
+	CodeWrites bool `protobuf:"varint,340,opt,name=code_writes,json=codeWrites,proto3" json:"code_writes,omitempty"`
+	// From feature level 11 on, as in Conversion.
+	MayWeaken     bool `protobuf:"varint,1440,opt,name=may_weaken,json=mayWeaken,proto3" json:"may_weaken,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -137,6 +139,13 @@ func (x *PutBucket) GetConvert() bool {
 func (x *PutBucket) GetCodeWrites() bool {
 	if x != nil {
 		return x.CodeWrites
+	}
+	return false
+}
+
+func (x *PutBucket) GetMayWeaken() bool {
+	if x != nil {
+		return x.MayWeaken
 	}
 	return false
 }
@@ -747,7 +756,7 @@ var File_record_bucket_proto protoreflect.FileDescriptor
 const file_record_bucket_proto_rawDesc = "" +
 	"\n" +
 	"\x13record_bucket.proto\x12\x10ashlar.record.v1\x1a\x16record_lifecycle.proto\x1a\n" +
-	"wire.proto\x1a\x11wire_bucket.proto\x1a\x0fwire_lock.proto\x1a\x13wire_snapshot.proto\"\xc7\x02\n" +
+	"wire.proto\x1a\x11wire_bucket.proto\x1a\x0fwire_lock.proto\x1a\x13wire_snapshot.proto\"\xe7\x02\n" +
 	"\tPutBucket\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\"\n" +
 	"\rtrash_keep_ms\x18\x02 \x01(\x04R\vtrashKeepMs\x121\n" +
@@ -761,7 +770,9 @@ const file_record_bucket_proto_rawDesc = "" +
 	"\x10accept_zone_loss\x18e \x01(\bR\x0eacceptZoneLoss\x12\x18\n" +
 	"\aconvert\x18f \x01(\bR\aconvert\x12 \n" +
 	"\vcode_writes\x18\xd4\x02 \x01(\bR\n" +
-	"codeWrites\"\x8d\r\n" +
+	"codeWrites\x12\x1e\n" +
+	"\n" +
+	"may_weaken\x18\xa0\v \x01(\bR\tmayWeaken\"\x8d\r\n" +
 	"\x06Bucket\x12\"\n" +
 	"\rtrash_keep_ms\x18\x01 \x01(\x04R\vtrashKeepMs\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x1e\n" +

@@ -50,6 +50,18 @@ func (m *PutBucket) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.MayWeaken {
+		i--
+		if m.MayWeaken {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x5a
+		i--
+		dAtA[i] = 0x80
+	}
 	if m.CodeWrites {
 		i--
 		if m.CodeWrites {
@@ -1004,6 +1016,9 @@ func (m *PutBucket) SizeVT() (n int) {
 	if m.CodeWrites {
 		n += 3
 	}
+	if m.MayWeaken {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1597,6 +1612,26 @@ func (m *PutBucket) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				}
 			}
 			m.CodeWrites = bool(v != 0)
+		case 1440:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MayWeaken", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.MayWeaken = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -35,8 +35,10 @@ type Conversion struct {
 	// An object may have come in behind the cursor, so another pass follows.
 	Repeats bool `protobuf:"varint,4,opt,name=repeats,proto3" json:"repeats,omitempty"`
 	// The objects that all passes have converted, and the locked ones that this pass has left.
-	Converted     uint64 `protobuf:"varint,5,opt,name=converted,proto3" json:"converted,omitempty"`
-	Locked        uint64 `protobuf:"varint,6,opt,name=locked,proto3" json:"locked,omitempty"`
+	Converted uint64 `protobuf:"varint,5,opt,name=converted,proto3" json:"converted,omitempty"`
+	Locked    uint64 `protobuf:"varint,6,opt,name=locked,proto3" json:"locked,omitempty"`
+	// From feature level 11 on: an operator has accepted that objects survive fewer failures afterwards.
+	MayWeaken     bool `protobuf:"varint,1440,opt,name=may_weaken,json=mayWeaken,proto3" json:"may_weaken,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -111,6 +113,13 @@ func (x *Conversion) GetLocked() uint64 {
 		return x.Locked
 	}
 	return 0
+}
+
+func (x *Conversion) GetMayWeaken() bool {
+	if x != nil {
+		return x.MayWeaken
+	}
+	return false
 }
 
 type ConvertStep struct {
@@ -788,7 +797,7 @@ var File_record_stripe_proto protoreflect.FileDescriptor
 const file_record_stripe_proto_rawDesc = "" +
 	"\n" +
 	"\x13record_stripe.proto\x12\x10ashlar.record.v1\x1a\n" +
-	"wire.proto\x1a\x16wire_blockserver.proto\x1a\x11wire_stripe.proto\"\xa4\x01\n" +
+	"wire.proto\x1a\x16wire_blockserver.proto\x1a\x11wire_stripe.proto\"\xc4\x01\n" +
 	"\n" +
 	"Conversion\x12\x16\n" +
 	"\x06cursor\x18\x01 \x01(\fR\x06cursor\x12\x16\n" +
@@ -796,7 +805,9 @@ const file_record_stripe_proto_rawDesc = "" +
 	"\x06offset\x18\x03 \x01(\x04R\x06offset\x12\x18\n" +
 	"\arepeats\x18\x04 \x01(\bR\arepeats\x12\x1c\n" +
 	"\tconverted\x18\x05 \x01(\x04R\tconverted\x12\x16\n" +
-	"\x06locked\x18\x06 \x01(\x04R\x06locked\";\n" +
+	"\x06locked\x18\x06 \x01(\x04R\x06locked\x12\x1e\n" +
+	"\n" +
+	"may_weaken\x18\xa0\v \x01(\bR\tmayWeaken\";\n" +
 	"\vConvertStep\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\"C\n" +

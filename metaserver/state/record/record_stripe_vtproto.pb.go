@@ -51,6 +51,18 @@ func (m *Conversion) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.MayWeaken {
+		i--
+		if m.MayWeaken {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x5a
+		i--
+		dAtA[i] = 0x80
+	}
 	if m.Locked != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Locked))
 		i--
@@ -751,6 +763,9 @@ func (m *Conversion) SizeVT() (n int) {
 	if m.Locked != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Locked))
 	}
+	if m.MayWeaken {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1186,6 +1201,26 @@ func (m *Conversion) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 					break
 				}
 			}
+		case 1440:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MayWeaken", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.MayWeaken = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

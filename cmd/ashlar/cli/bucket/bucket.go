@@ -31,7 +31,7 @@ func Command(a *app.App) *cobra.Command {
 	}
 	cmd.AddCommand(
 		bucketCreateCommand(a), bucketListCommand(a), bucketShowCommand(a), bucketSetCommand(a),
-		bucketForkCommand(a), bucketPolicyCommand(a), bucketRenewCommand(a), bucketRemoveCommand(a),
+		bucketForkCommand(a), bucketPolicyCommand(a), bucketRemoveCommand(a),
 	)
 	return cmd
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/setup/apply"
 	"github.com/ashlar/ashlar/cmd/internal/setup/bucketsetting"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 func bindBucketFlags(cmd *cobra.Command) {
@@ -55,21 +56,22 @@ func parseBucketFlags(a *app.App, cmd *cobra.Command, bucket string) (change cli
 
 func bucketSetCommand(a *app.App) *cobra.Command {
 	var ifVersion string
+	var redundancy cmdutil.RedundancyFlags
 	cmd := &cobra.Command{
 		Use:   "set BUCKET",
 		Short: "Change the settings of a bucket",
 		Long: "set changes the settings that you give and keeps the others.\n\n" +
 			"--trash sets how long the bucket keeps objects that are deleted or overwritten from now on.\n" +
 			"Objects that are already in the trash keep their date; `ashlar trash empty` deletes them earlier.\n\n" +
-			"--copies gives each block that many copies, on different blockservers. Existing objects with fewer\n" +
-			"copies get more in the background; `ashlar status` shows the progress. Those with more keep them until\n" +
-			"you run `ashlar bucket renew`. A block that several objects share gets the highest number that any of\n" +
-			"them asks for.\n\n" +
+			"--copies gives each block that many copies, on different blockservers. A block that several objects\n" +
+			"share gets the highest number that any of them asks for.\n\n" +
 			"--code 6+3 stores stripes of 6 data shards and 3 parity shards: 1.5 times their size, and any 3 nodes may\n" +
 			"be lost. Without --code-writes, blocks are written as copies, and erasure coded after the time of\n" +
 			"`ashlar gc set --code-after`. auto chooses the cheapest erasure code that is as safe as the copies.\n" +
-			"The cluster converts the existing objects too, in the background; `ashlar status` shows the progress.\n" +
-			"off or --copies turns erasure coding off, and replicates them again.\n\n" +
+			"off or --copies turns erasure coding off.\n\n" +
+			"Both also convert the existing objects in place, with old versions, the trash and snapshots. set first\n" +
+			"says what that takes or frees, and what the data will survive. It refuses what clearly does not fit, and\n" +
+			"needs --accept-less-redundancy if the objects will survive fewer failures.\n\n" +
 			"--code-writes on enables write-time stripes: gateways send each block of a large object once, with its\n" +
 			"parity. Then no copies are written first, except for the ends of objects and small objects. With it,\n" +
 			"auto prefers 2, 4 or 8 data blocks, which parts of 8 MiB fill.\n\n" +
@@ -109,18 +111,21 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 				return err
 			}
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
+				err := redundancy.ShowPlan(a, func(hasConsent bool) (*pb.RedundancyPlan, error) {
+					change.AcceptLessRedundancy = hasConsent
+					return c.PlanRedundancy(cmd.Context(), cmdutil.BucketArgument(args), change)
+				})
+				if err != nil || redundancy.DryRun {
+					return err
+				}
 				wasAbsent, question := report.CheckAbsent(cmd.Context(), c, cmdutil.BucketArgument(args))
 				replaced := apply.ReadReplaced(cmd.Context(), c, cmdutil.BucketArgument(args), change)
-				moreCopies := report.DescribeMoreCopies(cmd.Context(), c, cmdutil.BucketArgument(args), change)
 				b, err := c.SetBucket(cmd.Context(), cmdutil.BucketArgument(args), change, conditions...)
 				if err != nil {
 					return err
 				}
 				for _, list := range replaced {
 					cmdutil.NoteDropped(a, list.Noun, list.Before, list.After)
-				}
-				if moreCopies != "" {
-					defer a.Screen.Notef("%s", moreCopies)
 				}
 				if wasAbsent {
 					defer a.Screen.Notef("ashlar: warning: there was no bucket %s, so these settings are for a new bucket%s", b.Name, question)
@@ -130,6 +135,7 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 		},
 	}
 	bindBucketFlags(cmd)
+	redundancy.Bind(cmd)
 	cmd.Flags().StringVar(&ifVersion, "if-version", "", "only if the settings still have this `version`, as bucket show prints it; 0.0 if it prints none")
 	return cmd
 }

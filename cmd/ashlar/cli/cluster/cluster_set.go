@@ -22,14 +22,17 @@ import (
 // clusterSetCommand makes `ashlar cluster set`.
 func clusterSetCommand(a *app.App) *cobra.Command {
 	var copies, quorum, code, blockSize, encryption string
+	var redundancy cmdutil.RedundancyFlags
 	cmd := &cobra.Command{
 		Use: "set", Short: "Show or change the replication factor and the write quorum, or require encryption", Args: cobra.NoArgs,
 		Long: "The replication factor is the number of copies of each block. The write quorum is how many of them\n" +
 			"a write waits for. set changes both while the cluster runs, and existing blocks then gain or lose\n" +
-			"copies in the background. Buckets with their own --copies keep them. Without flags, set shows the\n" +
-			"current values.\n\n" +
+			"copies in the background. Buckets with their own --copies keep them. set first says what that takes or\n" +
+			"frees. It refuses what clearly does not fit, and needs --accept-less-redundancy if objects lose copies.\n" +
+			"Without flags, set shows the current values.\n\n" +
 			"An automatic replication factor is the number of nodes, up to 3. It follows nodes that join, and\n" +
-			"nodes that you drain or remove. A node that does not respond never lowers it.\n\n" +
+			"nodes that you drain or remove. A node that does not respond never lowers it, and one that is too small\n" +
+			"for a copy of the data waits.\n\n" +
 			"An automatic quorum is 2. With fewer than three zones (machines), it is 1 if the first zone has\n" +
 			"only one node. From three zones on, the copies of a quorum are in two different zones.\n\n" +
 			"--code is the erasure code that buckets get when they are created, with --code-writes on. auto chooses\n" +
@@ -38,7 +41,7 @@ func clusterSetCommand(a *app.App) *cobra.Command {
 			"against objects with another block size. A new cluster has 4MiB; an upgraded one keeps 1MiB.\n\n" +
 			"--encryption required makes the cluster refuse servers with unencrypted folders, and offer SSE-S3. It is\n" +
 			"refused while a member has an unencrypted folder, and cannot be undone. See `ashlar cluster encrypt`.",
-		Example: "  ashlar cluster set --copies 2\n  ashlar cluster set --copies auto --quorum auto",
+		Example: "  ashlar cluster set --copies 2 --dry-run\n  ashlar cluster set --copies auto --quorum auto",
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			q := &pb.ClusterSetRequest{}
 			if q.Redundancy, q.AutoRedundancy, err = parseNumberOrAuto(cmd, "copies", copies); err != nil {
@@ -63,6 +66,16 @@ func clusterSetCommand(a *app.App) *cobra.Command {
 			}
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 				ctx := cmd.Context()
+				err := redundancy.ShowPlan(a, func(hasConsent bool) (*pb.RedundancyPlan, error) {
+					if !config.IsGiven(cmd, "copies") {
+						return nil, nil
+					}
+					q.AcceptLessRedundancy = hasConsent
+					return admin.New(c).PlanRedundancy(ctx, q)
+				})
+				if err != nil || redundancy.DryRun {
+					return err
+				}
 				resp, err := admin.New(c).SetRedundancy(ctx, q)
 				if err != nil {
 					return err
@@ -78,6 +91,7 @@ func clusterSetCommand(a *app.App) *cobra.Command {
 	cmd.Flags().StringVar(&code, "code", "", "the erasure `code` of new buckets: auto, K+M such as 4+2, or off")
 	cmd.Flags().StringVar(&blockSize, "block-size", "", "the default block `size`, 128KiB to 8MiB")
 	cmd.Flags().StringVar(&encryption, "encryption", "", "`required`: permanently refuse servers with an unencrypted folder")
+	redundancy.Bind(cmd)
 	return cmd
 }
 

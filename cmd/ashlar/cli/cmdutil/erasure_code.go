@@ -37,11 +37,7 @@ func NoteChangedCode(ctx context.Context, a *app.App, c *client.Client, b client
 	if used, err := c.Usage(ctx, b.Name); err != nil || used.Total.Objects == 0 {
 		return
 	}
-	if b.Code != 0 {
-		a.Screen.Notef("the existing objects are converted in the background; `ashlar status` shows the progress")
-	} else {
-		a.Screen.Notef("any erasure-coded objects are replicated again in the background, which takes more space; `ashlar status` shows the progress")
-	}
+	a.Screen.Notef("the existing objects are converted in the background; `ashlar status` shows the progress")
 	if b.ObjectLock {
 		a.Screen.Notef("a locked version is not converted if it would then survive fewer failures; run this again when its lock has expired")
 	}

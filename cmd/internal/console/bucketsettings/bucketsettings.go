@@ -9,7 +9,8 @@
 //     A lifecycle rule that the form cannot hold is edited as JSON.
 //   - No lost update. A change to the lifecycle rules, the CORS rules or the bucket policy succeeds only if they still
 //     have the version that the page displayed.
-//   - Dry run first. New lifecycle rules are stored only after a dry run of exactly these rules (dryrun.go).
+//   - Dry run first. New lifecycle rules are stored only after a dry run of exactly these rules (dryrun.go). A change of
+//     redundancy that converts objects shows its plan first (redundancy.go).
 package bucketsettings
 
 import (

@@ -27,14 +27,14 @@ func (s plainSetting) save(r *web.Request) error {
 			return err
 		}
 	}
-	moreCopies := report.DescribeMoreCopies(r.DirectContext(), r.Direct, r.PathValue("bucket"), change)
+	isApproved, err := s.reviewRedundancy(r, &change)
+	if err != nil || !isApproved {
+		return err
+	}
 	if err := setBucket(r, change); err != nil {
 		return err
 	}
 	toast := "Changed " + s.Label
-	if moreCopies != "" {
-		toast += ". " + web.Sentence(moreCopies)
-	}
 	for _, warning := range literal.WarnOfPeriod(s.Name, s.readValue(r)) {
 		toast += ". " + web.Sentence(warning)
 	}

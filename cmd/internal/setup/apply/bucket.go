@@ -173,6 +173,9 @@ func (w wantedBucket) plan(ctx context.Context, c *client.Client) (creation, set
 		}, subject)
 	}
 	if err = planSettings(ctx, &settings, subject, bucket{opened, c, w.name}, w.settings); err == nil {
+		err = w.planRedundancy(ctx, bucket{opened, c, w.name}, &settings)
+	}
+	if err == nil {
 		err = w.refuseWritesWithoutCode(ctx, c, &settings)
 	}
 	return creation, settings, err

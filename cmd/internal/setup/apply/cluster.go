@@ -5,13 +5,13 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
-	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -41,7 +41,7 @@ func clusterSettings() []row[*cluster] {
 		setting[*cluster, time.Duration]{
 			"pause-keys-after", expect(parsePause), text.Duration, (*cluster).pauseKeysAfter, (*cluster).setPauseKeysAfter, nil,
 		},
-		setting[*cluster, uint32]{"copies", count, numberOrAutoText, (*cluster).copies, (*cluster).askForCopies, (*cluster).refuseFewerCopies},
+		setting[*cluster, uint32]{"copies", count, numberOrAutoText, (*cluster).copies, (*cluster).askForCopies, nil},
 		setting[*cluster, uint32]{"quorum", count, numberOrAutoText, (*cluster).quorum, (*cluster).askForQuorum, nil},
 	}
 }
@@ -104,8 +104,13 @@ func planCluster(ctx context.Context, p *Plan, sdk *client.Client, list []wanted
 	if len(together) == 0 {
 		return nil
 	}
-	if !slices.ContainsFunc(together, isRefused) {
-		together[0].Refused = c.refuseImpossible()
+	if together[0].Refused = c.refuseImpossible(); !isRefused(together[0]) && together[0].Setting == "copies" {
+		accepted := proto.CloneOf(c.redundancy)
+		accepted.AcceptLessRedundancy = true
+		plan, err := admin.New(sdk).PlanRedundancy(ctx, accepted)
+		if together[0].Refused, err = p.judgeRedundancy(plan, err, "ashlar cluster set --copies "+together[0].New); err != nil {
+			return err
+		}
 	}
 	p.add(func(ctx context.Context, _ *Result) error {
 		_, err := admin.New(sdk).SetRedundancy(ctx, c.redundancy)
@@ -187,29 +192,6 @@ func (c *cluster) countNodes() (nodes uint32) {
 // copiesFor returns the effective replication factor if the setting "copies" is n, where 0 means automatic.
 func (c *cluster) copiesFor(n uint32) uint32 {
 	return cmp.Or(n, min(max(c.countNodes(), 1), protocol.DefaultRedundancy))
-}
-
-// refuseFewerCopies refuses to lower the replication factor if existing user objects would lose replicas.
-func (c *cluster) refuseFewerCopies(ctx context.Context, _, next uint32) (string, error) {
-	if c.copiesFor(next) >= c.status.GetRedundancy() {
-		return "", nil
-	}
-	refusal := fmt.Sprintf("existing objects would lose copies; to do that on purpose, run `ashlar cluster set --copies %s`", numberOrAutoText(next))
-	if n := c.status.GetCounters(); n.GetTrashObjects()+n.GetSnapshotObjects()+n.GetNoncurrentObjects() > 0 {
-		return refusal, nil
-	}
-	for bucket, err := range c.client.List(ctx, "") {
-		if err != nil {
-			return "", err
-		}
-		if s3.CheckBucketName(bucket.Key()) != nil { // It is the cluster's own.
-			continue
-		}
-		for _, err := range c.client.List(ctx, bucket.Key(), client.WithPageSize(1), client.AcceptIncomplete()) {
-			return refusal, err
-		}
-	}
-	return "", nil
 }
 
 // refuseImpossible detects during planning a replication factor or quorum that the metaservers would refuse. A server

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -45,8 +46,8 @@ const off = "off"
 func (b wantedBucket) refuseWritesWithoutCode(ctx context.Context, c *client.Client, p *Plan) error {
 	find := func(setting string) *Change {
 		for _, s := range p.steps {
-			if s.changes[0].Setting == setting {
-				return &s.changes[0]
+			if at := slices.IndexFunc(s.changes, func(c Change) bool { return c.Setting == setting }); at >= 0 {
+				return &s.changes[at]
 			}
 		}
 		return nil

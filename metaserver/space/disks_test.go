@@ -1,4 +1,4 @@
-package api
+package space
 
 import (
 	"testing"
@@ -33,15 +33,31 @@ func TestWhatFits(t *testing.T) {
 		"a full node without share": {nodes{{folder(1, 100)}, {folder(2, 600)}}, map[uint32]float64{2: 1}, 700, 500, 2},
 		"a full node":               {nodes{{folder(1, 900)}, {folder(2, 100)}}, each, 1000, 0, 2},
 	} {
-		var d disksOfNodes
+		var d Disks
 		for i, disks := range c.nodes {
-			d.add(uint32(i+1), disks)
+			d.Add(uint32(i+1), disks)
 		}
-		if fit := d.findFit(c.shares); d.sumFree() != c.free || fit == nil || fit.Bytes != c.fits || fit.Node != c.first {
-			t.Errorf("%s: %d are free and %v fits; want %d, and %d until node %d is full", name, d.sumFree(), fit, c.free, c.fits, c.first)
+		if fit := d.FindFit(c.shares); d.SumFree() != c.free || fit == nil || fit.Bytes != c.fits || fit.Node != c.first {
+			t.Errorf("%s: %d are free and %v fits; want %d, and %d until node %d is full", name, d.SumFree(), fit, c.free, c.fits, c.first)
 		}
 	}
-	if fit := new(disksOfNodes).findFit(each); fit != nil {
+	if fit := new(Disks).FindFit(each); fit != nil {
 		t.Errorf("%v fits on nodes that have not responded", fit)
+	}
+}
+
+func TestBackgroundWorkHasLessSpace(t *testing.T) {
+	disk := &pb.DiskStatus{Room: &pb.DiskRoom{Bytes: 230, FileSystemFreeBytes: 300, ReserveBytes: 70, OrderMarginBytes: 50}}
+	roomFor := func() uint64 {
+		d := Disks{ForOrders: true}
+		d.Add(1, []*pb.DiskStatus{disk})
+		return d.DivideRoom()[1]
+	}
+	if orders := roomFor(); orders != 180 {
+		t.Errorf("%d bytes for orders", orders)
+	}
+	disk.NearlyFull = true
+	if orders := roomFor(); orders != 0 {
+		t.Errorf("%d bytes for orders on a disk that refuses them", orders)
 	}
 }
