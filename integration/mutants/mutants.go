@@ -25,6 +25,11 @@ var all = []mutant{
 	{"cmd/internal/server/disks/memory.go", "refuseLeftBehind", "nil"},
 	{"cmd/internal/server/machine/mistyped.go", "refuseMistypedFolder", "nil"},
 	{"metaserver/state/prefix_precheck.go", "guardPeaks", "nil"},
+	{"metaserver/schedule/reserve.go", "hasLostRedundancy", "true"},
+	{"metaserver/schedule/conversions.go", "awaitsConversion", "false"},
+	{"metaserver/schedule/conversions.go", "keepsCopiesUntilCoded", "false"},
+	{"metaserver/space/plan.go", "judge", "nil"},
+	{"metaserver/space/joins.go", "whyJoinWaits", `""`},
 
 	// Package rights has the tests of these.
 	{"protocol/access/binding.go", "isBoundTo", "true"},

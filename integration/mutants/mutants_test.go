@@ -19,6 +19,12 @@ var catchers = []struct{ function, pkg, test string }{
 	{"refuseMistypedFolder", "integration/server", "TestAMistypedFolderWithTheSameKeyIsRefused"},
 	// A job is refused before it starts, or it ends whole.
 	{"guardPeaks", "metaserver/state", "TestPrecheckRefusesExactlyTheJobsThatFail"},
+	// A change of redundancy takes neither the clients' space nor protection that nobody has given up.
+	{"hasLostRedundancy", "integration/sim/repair", "TestChangesOfRedundancy"},
+	{"awaitsConversion", "integration/sim/repair", "TestChangesOfRedundancy"},
+	{"keepsCopiesUntilCoded", "integration/sim/repair", "TestChangesOfRedundancy"},
+	{"judge", "metaserver/space", "TestPlansOfABucket"},
+	{"whyJoinWaits", "metaserver/space", "TestANodeThatIsTooSmallWaits"},
 }
 
 // TestMutants requires that the same test binary passes without a mutant, and fails with it.

@@ -269,6 +269,7 @@ var rooms = []room{
 	{"blockserver/durable", []string{"protocol", "blockserver/durable/..."}},
 	{"blockserver/store", []string{"protocol", "blockserver/durable/...", "blockserver/store/..."}},
 	{"blockserver/internal/pieces", []string{"protocol/...", "blockserver/store", "blockserver/store/blockfile"}},
+	{"blockserver/orders/orderstest", []string{"protocol/...", "blockserver/orders", "blockserver/internal/pieces"}},
 	{"blockserver/orders", []string{"protocol/...", "blockserver/store", "blockserver/internal/pieces"}},
 	{"blockserver", []string{"protocol/...", "blockserver/..."}},
 

@@ -19,7 +19,7 @@ func ruleMutants() (out []Mutant) {
 		// CopyOwnsInline need no faults, and have scenarios in package state.
 		isOfLocks := r >= state.LockHolds && r <= state.NodesRememberLocks
 		isOfOtherWorlds := r >= state.SnapshotPins && r <= state.CursorMovesOnce
-		isOfOtherTests := r >= state.CopyOwnsInline && r <= state.UndoNoticesChange
+		isOfOtherTests := r >= state.CopyOwnsInline
 		if !isOfLocks && !isOfOtherWorlds && !isOfOtherTests {
 			out = append(out, Mutant{Rule: r})
 		}

@@ -16,11 +16,13 @@ func (s *scenario) trashVerbs() map[string]func(*arguments) *record.Command {
 		"bucket": func(a *arguments) *record.Command {
 			q := &record.PutBucket{Bucket: parseBucket(a), TrashKeepMs: a.number("keep", 0), Redundancy: uint32(a.number("copies", 0))}
 			q.Code, q.AcceptZoneLoss = uint32(s.parseCode(a)), a.text("zoneloss") == "accepted"
+			q.MayWeaken = a.text("weaker") == "accepted"
 			if _, given := a.get("if"); given {
 				q.IfVersion = s.versionArgument(a, "if")
 			}
 			return &record.Command{Body: &record.Command_PutBucket{PutBucket: q}}
 		},
+		"convert": func(a *arguments) *record.Command { return convertStepCommand(parseBucket(a), state.MaxBatch) },
 		"count": func(a *arguments) *record.Command { return countUsageCommand(uint32(a.number("rows", 1))) },
 		"quota": func(a *arguments) *record.Command {
 			return quotaCommand(parseBucket(a), a.number("bytes", 0), a.number("objects", 0))

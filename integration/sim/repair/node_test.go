@@ -18,6 +18,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
 	"github.com/ashlar/ashlar/blockserver/orders"
+	"github.com/ashlar/ashlar/blockserver/orders/orderstest"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
 	"github.com/ashlar/ashlar/integration/sim/seeded"
@@ -103,10 +104,10 @@ func (n *node) start(capacity uint64) {
 		serving.Go(func() { source.serve(far, &n.link) })
 		return near
 	}}
-	n.config = orders.Config{
+	n.config = orderstest.WithShards(orders.Config{
 		Store: n.store, Client: rpc.NewClient(client), Logger: slog.New(slog.DiscardHandler), Users: yield.NewGate(1),
 		Charge: func(int) (func(), error) { return func() {}, nil },
-	}
+	}, n.port.Addr().String())
 	n.worker = orders.New(n.config)
 	w.t.Cleanup(func() {
 		n.worker.Close()
@@ -124,7 +125,7 @@ func (n *node) serve(conn net.Conn, to *link) {
 		if req.Read(requests) != nil {
 			return
 		}
-		frames, err := n.readFrames(strings.TrimPrefix(string(req.RequestURI()), protocol.PathBlocks+"/"))
+		frames, err := n.readFrames(strings.TrimPrefix(string(req.URI().Path()), protocol.PathBlocks+"/"))
 		if err != nil {
 			return
 		}

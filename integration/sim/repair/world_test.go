@@ -54,6 +54,11 @@ type world struct {
 	result  seeded.Result
 	table   *table.Memory
 	machine *state.Machine
+	// term counts the leaders, and ledSince is when the last one began.
+	term     uint64
+	ledSince time.Time
+	// afterEntry, unless it is nil, is called with mu held.
+	afterEntry func(*record.Command)
 }
 
 func drawShape(seed uint64, rng *rand.Rand) shape {
@@ -107,16 +112,20 @@ func (w *world) apply(c *record.Command) *record.Result {
 	return r
 }
 
-// build makes a cluster whose blocks are where they belong.
-func (w *world) build(seed uint64) {
+// found makes a cluster whose nodes are registered, and have no disks yet.
+func (w *world) found(settings *record.Settings) {
 	w.table, w.machine = w.result.Load(state.Open, nil)
-	w.apply(&record.Command{Body: &record.Command_Bootstrap{Bootstrap: &record.Bootstrap{
-		Cluster:  storetest.Cluster[:],
-		Settings: &record.Settings{Redundancy: copies, Quorum: 2, FeatureLevel: state.FeatureLevel, DownAfterMs: 5000, AwayAfterMs: 10_000},
-	}}})
+	w.term, w.ledSince = 1, w.begun
+	settings.DownAfterMs, settings.AwayAfterMs = 5000, 10_000
+	w.apply(&record.Command{Body: &record.Command_Bootstrap{Bootstrap: &record.Bootstrap{Cluster: storetest.Cluster[:], Settings: settings}}})
 	for range w.nodes {
 		w.all = append(w.all, w.registerNode())
 	}
+}
+
+// build makes a cluster whose blocks are where they belong.
+func (w *world) build(seed uint64) {
+	w.found(&record.Settings{Redundancy: copies, Quorum: 2, FeatureLevel: state.FeatureLevel})
 	placing, err := state.ReadPlacing(w.table)
 	w.must(err)
 	contents, held := make([][]byte, w.blocks), make([]int, w.nodes)
@@ -131,34 +140,49 @@ func (w *world) build(seed uint64) {
 		n.start(uint64(max(held[i], 1) * (w.blockSize + 200) * 100 / w.percentUsed))
 	}
 	for i, h := range w.hashes {
-		q := &pb.CommitRequest{Bucket: "bucket", Name: h.String(), Size: uint64(w.blockSize)}
-		for _, id := range placing.WantedNodes(h[:], nil) {
-			c, err := w.all[id-1].store.Put(w.t.Context(), store.PutRequest{Hash: h, Version: w.machine.Version(), Body: contents[i], PlainSize: -1})
-			w.must(err)
-			q.Blocks = &pb.Blocks{Hashes: h[:], PlainSizes: []uint32{c.PlainSize}, StoredSizes: []uint32{c.StoredSize}}
-			q.Claims = append(q.Claims, &pb.Claim{
-				Node: id, Incarnation: uint64(c.Incarnation), Disk: c.Disk, Ack: c.Ack, Generation: c.Version.Generation, Counter: c.Version.Counter,
-			})
-		}
-		w.apply(&record.Command{Body: &record.Command_Commit{Commit: q}})
+		w.put("bucket", contents[i], placing.WantedNodes(h[:], nil))
+	}
+}
+
+// put stores an object of one block on these nodes.
+func (w *world) put(bucket string, content []byte, nodes []uint32) {
+	h := protocol.HashOf(content)
+	q := &pb.CommitRequest{Bucket: bucket, Name: h.String(), Size: uint64(len(content))}
+	for _, id := range nodes {
+		c, err := w.all[id-1].store.Put(w.t.Context(), store.PutRequest{Hash: h, Version: w.machine.Version(), Body: content, PlainSize: -1})
+		w.must(err)
+		q.Blocks = &pb.Blocks{Hashes: h[:], PlainSizes: []uint32{c.PlainSize}, StoredSizes: []uint32{c.StoredSize}}
+		q.Claims = append(q.Claims, &pb.Claim{
+			Node: id, Incarnation: uint64(c.Incarnation), Disk: c.Disk, Ack: c.Ack, Generation: c.Version.Generation, Counter: c.Version.Counter,
+		})
+	}
+	w.apply(&record.Command{Body: &record.Command_Commit{Commit: q}})
+}
+
+// lead starts a leader with an empty memory.
+func (w *world) lead() (stop func()) {
+	ctx, cancel := context.WithCancel(w.t.Context())
+	var leader sync.WaitGroup
+	leader.Go(func() {
+		dispatch.New(dispatch.Config{Log: w, Nodes: w, Ping: w.ping, Registry: prometheus.NewRegistry()}).Run(ctx, w.term)
+	})
+	return func() {
+		cancel()
+		leader.Wait()
+		w.term, w.ledSince = w.term+1, time.Now()
 	}
 }
 
 // repair runs the leader until the repair has ended, or has had twice the time that one link needs for all lost bytes.
 func (w *world) repair() {
-	ctx, cancel := context.WithCancel(w.t.Context())
-	var leader sync.WaitGroup
 	stored := w.sumStored()
-	leader.Go(func() {
-		dispatch.New(dispatch.Config{Log: w, Nodes: w, Ping: w.ping, Registry: prometheus.NewRegistry()}).Run(ctx, 1)
-	})
+	stop := w.lead()
 	limit := time.Minute + 2*time.Duration(w.lost*w.blocks*w.blockSize/w.rate)*time.Second
 	for w.findRepairable() != "" && time.Since(w.begun) < limit {
 		<-time.After(5 * time.Second)
 	}
 	<-time.After(30 * time.Second) // for work that should not be done
-	cancel()
-	leader.Wait()
+	stop()
 	w.check(w.sumStored() - stored)
 }
 
@@ -237,6 +261,9 @@ func (w *world) Propose(_ context.Context, c *record.Command) (*record.Result, e
 	led, term := w.LeadershipAge()
 	c.LedMs, c.LedTerm = uint64(led), term
 	if r := w.result.Apply(w.machine, term, led, c); r != nil {
+		if w.afterEntry != nil {
+			w.afterEntry(c)
+		}
 		return r, nil
 	}
 	return nil, protocol.Errorf(protocol.Internal, "%s", w.result.Failure)
@@ -248,4 +275,6 @@ func (w *world) View(context.Context, pb.Level, protocol.Version) (state.View, e
 	return w.table.View(), nil
 }
 
-func (w *world) LeadershipAge() (ms int64, term uint64) { return time.Since(w.begun).Milliseconds(), 1 }
+func (w *world) LeadershipAge() (ms int64, term uint64) {
+	return time.Since(w.ledSince).Milliseconds(), w.term
+}

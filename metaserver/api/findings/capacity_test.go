@@ -1,8 +1,11 @@
 package findings
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -15,5 +18,27 @@ func TestUnusableCapacity(t *testing.T) {
 		if j.noteUnusableCapacity(); len(j.out) != notes {
 			t.Errorf("with a third node of %d GiB: %v", third, j.out)
 		}
+	}
+}
+
+func TestAFullNodeNamesTheFactorThatFillsIt(t *testing.T) {
+	node := &pb.BlockNode{Node: 1, State: pb.NodeState_NODE_STATE_UP, Reachable: true, CapacityBytes: 100}
+	full := &pb.NodeInfo{Node: node, Full: true, ObservedUsedBytes: 95, ObservedFreeBytes: 5, ClassesWithoutSpace: 1 << state.ClassRedundancy}
+	j := &judge{nodes: []*pb.NodeInfo{full}}
+	j.LackingCopies = &state.LackingCopies{Bytes: 5 << 30, Wanted: 3, Present: 1, Buckets: []string{"cache"}}
+	say := func() string {
+		j.out = nil
+		j.judgeRoom()
+		j.judgeWorkWithoutSpace()
+		return fmt.Sprint(j.out)
+	}
+	if said := say(); !strings.Contains(said, "the replication factor 3 of bucket cache needs about 5") ||
+		strings.Count(said, "--dry-run") < 2 || strings.Contains(said, "other programs") {
+		t.Error(said)
+	}
+	full.ObservedUsedBytes = 40
+	j.nodes = append(j.nodes, &pb.NodeInfo{Node: &pb.BlockNode{Node: 2, State: pb.NodeState_NODE_STATE_DOWN}})
+	if said := say(); strings.Contains(said, "--dry-run") || !strings.Contains(said, "other programs") {
+		t.Errorf("with other files, and a node that is down: %s", said)
 	}
 }
