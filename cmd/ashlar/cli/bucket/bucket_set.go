@@ -95,7 +95,7 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 			"routing rules. It makes nothing public: that takes a policy or ACLs. See `ashlar website`.\n\n" +
 			"--owner gives the bucket to the keys of another owner. Its access control lists stay as they are.",
 		Example: "  ashlar bucket set docs --trash 7d\n  ashlar bucket set docs --trash off\n" +
-			"  ashlar bucket set cache --copies 1\n  ashlar bucket set ledger --copies 5 --trash 30d\n  ashlar bucket set ledger --copies default\n" +
+			"  ashlar bucket set cache --copies 1 --dry-run\n  ashlar bucket set ledger --copies 5 --trash 30d\n  ashlar bucket set ledger --copies default\n" +
 			"  ashlar bucket set photos --code 6+3\n  ashlar bucket set backups --code auto --code-writes on\n  ashlar bucket set dumps --cut by-content",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -108,7 +108,7 @@ func planCluster(ctx context.Context, p *Plan, sdk *client.Client, list []wanted
 		accepted := proto.CloneOf(c.redundancy)
 		accepted.AcceptLessRedundancy = true
 		plan, err := admin.New(sdk).PlanRedundancy(ctx, accepted)
-		if together[0].Refused, err = p.judgeRedundancy(plan, err, "ashlar cluster set --copies "+together[0].New); err != nil {
+		if together[0].Refused, err = p.judgeRedundancy(plan, err, "ashlar cluster set"+flagsOf(together)); err != nil {
 			return err
 		}
 	}

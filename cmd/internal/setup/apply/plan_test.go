@@ -200,7 +200,10 @@ func TestDiscardsNothing(t *testing.T) {
 	w.refused("buckets: {first: {}, docs: {trash: 1d}}", "ashlar bucket set docs --trash 1d")
 	w.refused("buckets: {docs: {trash: off}}", "ashlar bucket set docs --trash off")
 	w.refused("cluster: {gc-grace: 1s}", "ashlar gc set --grace 1s")
-	w.refused("cluster: {copies: 2}", "ashlar cluster set --copies 2")
+	w.refused("cluster: {copies: 2}", "`ashlar cluster set --copies 2 --accept-less-redundancy`")
+	if plan := w.plan(w.parse("cluster: {copies: 1, quorum: 1}")); !strings.Contains(plan, "`ashlar cluster set --copies 1 --quorum 1 --accept") {
+		t.Errorf("the command lacks the quorum:\n%s", plan)
+	}
 	w.apply("buckets: {docs: {trash: 8d}, kept: }", "bucket docs: trash: 7d -> 8d", "bucket kept: create")
 	_, err := w.c.Stat(ctx, "kept", "a")
 	w.check(err)

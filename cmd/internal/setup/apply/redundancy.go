@@ -20,7 +20,7 @@ func (w wantedBucket) planRedundancy(ctx context.Context, b bucket, p *Plan) err
 		return nil
 	}
 	var change client.BucketChange
-	joined, command := step{run: func(ctx context.Context, _ *Result) error { return b.Change(ctx, change) }}, "ashlar bucket set "+w.name
+	var joined step
 	for _, s := range slices.DeleteFunc(slices.Clone(p.steps), func(s step) bool { return !isRedundancy(s) }) {
 		c := s.changes[0]
 		setting, _ := bucketsetting.Find(c.Setting)
@@ -28,17 +28,40 @@ func (w wantedBucket) planRedundancy(ctx context.Context, b bucket, p *Plan) err
 			return err
 		}
 		joined.changes = append(joined.changes, c)
-		command += fmt.Sprintf(" --%s %s", c.Setting, c.New)
+	}
+	accepted := change
+	accepted.AcceptLessRedundancy = true
+	judge := func(ctx context.Context, p *Plan) (refusal string, err error) {
+		plan, err := b.client.PlanRedundancy(ctx, w.name, accepted)
+		return p.judgeRedundancy(plan, err, "ashlar bucket set "+w.name+flagsOf(joined.changes))
+	}
+	joined.run = func(ctx context.Context, _ *Result) error {
+		err := b.Change(ctx, change)
+		if err == nil {
+			return nil
+		}
+		// Objects may have arrived since the plan, or an earlier step has raised the cluster's factor. The next plan
+		// then has the refusal, and a server starts with a warning.
+		if refusal, _ := judge(ctx, &Plan{}); refusal != "" {
+			return protocol.Errorf(protocol.Changed, "%s", refusal)
+		}
+		return err
 	}
 	p.steps = slices.Insert(slices.DeleteFunc(p.steps, isRedundancy), at, joined)
 	if slices.ContainsFunc(joined.changes, isRefused) {
 		return nil
 	}
-	accepted := change
-	accepted.AcceptLessRedundancy = true
-	plan, err := b.client.PlanRedundancy(ctx, w.name, accepted)
-	joined.changes[len(joined.changes)-1].Refused, err = p.judgeRedundancy(plan, err, command)
+	refusal, err := judge(ctx, p)
+	joined.changes[len(joined.changes)-1].Refused = refusal
 	return err
+}
+
+// flagsOf returns the flags of the command that makes these changes, each after a space.
+func flagsOf(changes []Change) (flags string) {
+	for _, c := range changes {
+		flags += fmt.Sprintf(" --%s %s", c.Setting, c.New)
+	}
+	return flags
 }
 
 // judgeRedundancy shows the plan of a change of redundancy, or returns why a setup file must not make the change.

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -38,8 +39,8 @@ func (b *bucket) applyStorageSettings(ctx context.Context) error {
 		_, err := outage.Idempotent(ctx, b.Client, func() (client.Bucket, error) {
 			return b.Client.SetBucket(ctx, b.name, carry.Change(b.source, p))
 		})
-		if isRefusal(err) {
-			b.warn(export.Entry{}, "the bucket has this cluster's default for its %s: %v", p.Name, err)
+		if isRefusal(err) || errors.Is(err, client.ErrFull) {
+			b.warn(export.Entry{}, "the bucket has this cluster's default for its %s, until `ashlar bucket set` changes it: %v", p.Name, err)
 		} else if err != nil {
 			return err
 		}
