@@ -100,8 +100,7 @@ func testAttributes(t *testing.T, w *world) {
 	must(w.c.Move(ctx, w.source("copy"), w.bucket+"-other", "moved"))
 	want(w.bucket+"-other", "moved", tags, nil)
 
-	w.setBucket(w.c, client.BucketChange{Redundancy: new(1)})
-	must(w.c.Renew(ctx, w.bucket, "a"))
+	must(w.c.Copy(ctx, w.source("a"), w.bucket, "a"))
 	want(w.bucket, "a", tags, public)
 	if err := w.c.SetAttributes(ctx, w.bucket, "a", client.AttributeChange{ReplaceTags: true}, client.IfVersion(stored.Version)); !errors.Is(err, client.ErrPreconditionFailed) {
 		t.Errorf("a change of a replaced object: %v", err)

@@ -3,9 +3,10 @@ package client_test
 import (
 	"bytes"
 	"errors"
-	"os"
+	"maps"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
@@ -19,6 +20,11 @@ import (
 // withCopies is a change of the bucket's replication factor.
 func withCopies(n int) client.BucketChange { return client.BucketChange{Redundancy: &n} }
 
+// withFewerCopies is withCopies with the consent that a bucket with objects needs for a lower factor.
+func withFewerCopies(n int) client.BucketChange {
+	return client.BucketChange{Redundancy: &n, AcceptLessRedundancy: true}
+}
+
 func (w *world) setBucket(c *client.Client, change client.BucketChange) client.Bucket {
 	w.t.Helper()
 	b, err := c.SetBucket(w.t.Context(), w.bucket, change)
@@ -28,7 +34,7 @@ func (w *world) setBucket(c *client.Client, change client.BucketChange) client.B
 	return b
 }
 
-// pauseConversions keeps the cluster from giving existing objects more copies by itself.
+// pauseConversions keeps existing objects at their replication factor.
 func (w *world) pauseConversions() (resume func()) {
 	const conversions = 1 << 13 // See pb.WorkSettings.
 	set := func(q *pb.WorkSetRequest) {
@@ -92,7 +98,8 @@ func testRedundancy(t *testing.T, w *world) {
 	if o, err := w.c.Stat(ctx, w.bucket, "tripled"); err != nil || o.Redundancy != 0 {
 		t.Errorf("%+v, %v", o, err)
 	}
-	w.setBucket(other, withCopies(1))
+	resume := w.pauseConversions()
+	w.setBucket(other, withFewerCopies(1))
 	w.put(w.bucket, "again", single)
 	if s, err := w.c.StatBlock(ctx, protocol.HashOf(single[:1<<20])); err != nil || s.Redundancy != 3 || !slices.Equal(s.ReferencesByRedundancy[:2], []uint64{1, 1}) {
 		t.Errorf("%+v, %v", s, err)
@@ -102,6 +109,7 @@ func testRedundancy(t *testing.T, w *world) {
 	if b := w.setBucket(w.c, withCopies(5)); b.Redundancy != 5 {
 		t.Error(b)
 	}
+	resume()
 	w.put(w.bucket, "five", single[:1<<20])
 	w.waitForCopies("as many copies as there are nodes", single[:1<<20], 1<<20, 3)
 	for _, change := range []client.BucketChange{{}, withCopies(-1), withCopies(6)} {
@@ -136,9 +144,10 @@ func TestRedundancyChanges(t *testing.T) {
 	few := randomBytes(w.rng, 20*size)
 	begun := bytes.Repeat(few, page/20+1)
 	tail := randomBytes(w.rng, 10*size)
+	resume := w.pauseConversions()
 	less := &gate{parts: [][]byte{bytes.Clone(begun), bytes.Clone(tail)}, before: func(int) {
 		wait.Until(t, "the upload is begun", func() bool { return w.counters().GetUploads() == 1 })
-		w.setBucket(other, withCopies(1))
+		w.setBucket(other, withFewerCopies(1))
 	}}
 	if _, err := w.c.Put(t.Context(), w.bucket, "less", less, client.WithBlockSize(size)); err != nil {
 		t.Fatal(err)
@@ -148,6 +157,8 @@ func TestRedundancyChanges(t *testing.T) {
 	if o, err := w.c.Stat(t.Context(), w.bucket, "less"); err != nil || o.Redundancy != 3 {
 		t.Errorf("%+v, %v", o, err)
 	}
+	resume()
+	w.waitForCopies("one copy after the conversion", append(bytes.Clone(few), tail...), size, 1)
 }
 
 // TestRedundancyWithoutNodes: a bucket with one copy accepts writes while only one node
@@ -168,103 +179,61 @@ func TestRedundancyWithoutNodes(t *testing.T) {
 	}
 }
 
-// testRenew: a renewed object has the bucket's current replication factor and is otherwise
-// the same, with one page of blocks or several. Blocks with too few copies get more.
-func testRenew(t *testing.T, w *world) {
+// testConversion: objects get their bucket's replication factor and are otherwise the same, with one page of blocks or
+// several. Only fewer copies need consent.
+func testConversion(t *testing.T, w *world) {
 	tier.Need(t, tier.CI)
 	ctx := t.Context()
-	defer w.pauseConversions()()
-	w.setBucket(w.c, withCopies(1))
+	w.createWith(client.BucketChange{Redundancy: new(1), FeedKeep: new(time.Hour)})
 	// Many blocks, but few different ones.
 	const small = 4 << 10
 	contents := map[string][]byte{"page": randomBytes(w.rng, 3<<20), "pages": bytes.Repeat(randomBytes(w.rng, 50*small), 21), "inline": randomBytes(w.rng, 100)}
-	before := map[string]client.Object{}
+	tags, before := client.Tags{"k": "v"}, map[string]client.Object{}
+	stat := func(name string) client.Object {
+		o, err := w.c.Stat(ctx, w.bucket, name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return o
+	}
 	for name, content := range inorder.Of(contents) {
 		size := 1 << 20
 		if name == "pages" {
 			size = small
 		}
-		o, err := w.c.Put(ctx, w.bucket, name, bytes.NewReader(content), client.WithBlockSize(size), client.WithContentType("text/plain"), client.WithUserMetadata(map[string]string{"k": "v"}))
-		if err != nil {
-			t.Fatal(err)
-		}
-		before[name] = o
+		w.put(w.bucket, name, content, client.WithBlockSize(size), client.WithTags(tags))
+		before[name] = stat(name)
 	}
-	w.setBucket(w.c, withCopies(3))
-	for name, content := range inorder.Of(contents) {
-		o, err := w.c.Renew(ctx, w.bucket, name)
-		if err != nil {
-			t.Fatalf("%s: %v", name, err)
+	convert := func(change client.BucketChange) {
+		copies := w.setBucket(w.c, change).Redundancy
+		for name, content := range inorder.Of(contents) {
+			wait.Until(t, "the conversion of "+name, func() bool { o := stat(name); return o.Inline || o.Redundancy == copies })
+			got, was := stat(name), before[name]
+			if got.Version != was.Version || !got.Modified.Equal(was.Modified) || !maps.Equal(got.Tags, tags) {
+				t.Errorf("%s was %+v, and is %+v", name, was, got)
+			}
+			w.get(w.bucket, name, content)
 		}
-		got, err := w.c.Stat(ctx, w.bucket, name)
-		if err != nil || got.Version != o.Version || got.Digest != before[name].Digest || got.ContentType != "text/plain" || got.UserMetadata["k"] != "v" {
-			t.Errorf("%s became %+v, %v", name, got, err)
-		}
-		if inline := name == "inline"; inline != (got.Version == before[name].Version) || !inline && got.Redundancy != 3 {
-			t.Errorf("%s became %+v", name, got)
-		}
-		w.get(w.bucket, name, content)
-		again, err := w.c.Renew(ctx, w.bucket, name)
-		if err != nil || again.Version != got.Version {
-			t.Errorf("%s is renewed twice: %+v, %v", name, again, err)
-		}
+		w.waitForCopies("the copies of one page", contents["page"], 1<<20, copies)
+		w.waitForCopies("the copies of several pages", contents["pages"][:50*small], small, copies)
 	}
-	w.waitForCopies("three copies of what had one", contents["page"], 1<<20, 3)
-	if _, err := w.c.Renew(ctx, w.bucket, "nothing"); !errors.Is(err, client.ErrNotFound) {
-		t.Error(err)
-	}
-	w.setBucket(w.c, withCopies(1))
-	if _, err := w.c.Renew(ctx, w.bucket, "page"); err != nil {
-		t.Fatal(err)
-	}
-	w.waitForCopies("one copy of what had three", contents["page"], 1<<20, 1)
-	w.get(w.bucket, "page", contents["page"])
-	w.setBucket(w.c, withCopies(0))
-}
+	convert(withCopies(3))
 
-// TestRenewOvertaken: if an object is replaced or deleted during its renewal, that change
-// wins, whatever the renewal has already done.
-func TestRenewOvertaken(t *testing.T) {
-	w := newWorld(t)
-	ctx := t.Context()
-	w.pauseConversions()
-	const small = client.MinBlockSize
-	for _, tc := range []struct {
-		name    string
-		blocks  int
-		happens func(name string, content []byte)
-	}{
-		{"page-replaced", 10, func(name string, _ []byte) { w.put(w.bucket, name, []byte("new")) }},
-		{"pages-replaced", protocol.MaxBlocksPerPage + 50, func(name string, _ []byte) { w.put(w.bucket, name, []byte("new")) }},
-		{"pages-deleted", protocol.MaxBlocksPerPage + 50, func(name string, _ []byte) {
-			if err := w.c.Delete(ctx, w.bucket, name); err != nil {
-				t.Fatal(err)
-			}
-		}},
-		{"blocks-gone", protocol.MaxBlocksPerPage + 50, func(name string, content []byte) {
-			w.put(w.bucket, name, []byte("new"))
-			for i := range 3 {
-				// Delete the old blocks now, as the cluster would do later.
-				if err := os.Remove(w.copyPath(i, protocol.HashOf(content[:small]))); err != nil && !errors.Is(err, os.ErrNotExist) {
-					t.Fatal(err)
-				}
-			}
-		}},
-	} {
-		w.setBucket(w.c, withCopies(1))
-		few := randomBytes(w.rng, 10*small)
-		content := bytes.Repeat(few, tc.blocks/10)
-		if _, err := w.c.Put(ctx, w.bucket, tc.name, bytes.NewReader(content), client.WithBlockSize(small)); err != nil {
-			t.Fatal(err)
-		}
-		w.setBucket(w.c, withCopies(3))
-		_, err := w.c.RenewAround(ctx, w.bucket, tc.name, 3, func() { tc.happens(tc.name, content) })
-		if !errors.Is(err, client.ErrPreconditionFailed) {
-			t.Errorf("%s: %v", tc.name, err)
-		}
-		if got := w.counters().GetUploads(); got != 0 {
-			t.Errorf("%s: %d uploads are left", tc.name, got)
-		}
+	_, errOfPlan := w.c.PlanRedundancy(ctx, w.bucket, withCopies(1))
+	if _, err := w.c.SetBucket(ctx, w.bucket, withCopies(1)); !errors.Is(err, client.ErrPreconditionFailed) || !errors.Is(errOfPlan, client.ErrPreconditionFailed) {
+		t.Errorf("fewer copies without consent: %v; their plan: %v", err, errOfPlan)
+	}
+	plan, err := w.c.PlanRedundancy(ctx, w.bucket, withFewerCopies(1))
+	if err != nil || plan.GetSurvivesBefore() != 2 || plan.GetSurvivesAfter() != 0 || plan.GetMoreBytes() >= 0 {
+		t.Errorf("the plan of fewer copies: %v, %v", plan, err)
+	}
+	if b, err := w.c.Bucket(ctx, w.bucket); err != nil || b.Redundancy != 3 {
+		t.Errorf("after a refusal and a plan: %+v, %v", b, err)
+	}
+	convert(withFewerCopies(1))
+
+	if feed, err := w.c.Feed(ctx, w.bucket); err != nil || feed.Events != int64(len(contents)) {
+		t.Errorf("want only the events of the puts: %+v, %v", feed, err)
 	}
 	w.setBucket(w.c, withCopies(0))
 }

@@ -136,7 +136,6 @@ func TestBlocksInFlight(t *testing.T) {
 	})
 	run("reads", func(w *world) {
 		const readers = 3
-		w.put(w.bucket, "first", []byte("creates the bucket"))
 		// Hedged requests would count too, so there is only one copy to ask.
 		w.setBucket(w.c, client.BucketChange{Redundancy: new(1)})
 		for i := range readers {
@@ -166,7 +165,6 @@ func TestBlocksInFlight(t *testing.T) {
 		}, nil)
 	})
 	run("copy-with-more-copies", func(w *world) {
-		w.put(w.bucket, "first", []byte("creates the bucket"))
 		w.setBucket(w.c, client.BucketChange{Redundancy: new(1)})
 		w.put(w.bucket, "source", randomBytes(w.rng, 4*size), client.WithBlockSize(size))
 		w.holdRequests(client.Config{}, "PUT", 4*3, func(ctx context.Context, c *client.Client) error {

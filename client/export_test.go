@@ -43,17 +43,6 @@ func (d patientDialer) Do(ctx context.Context, addr, path string, req *fasthttp.
 	}
 }
 
-// RenewAround renews an object with a new number of copies. Between the lookup and the
-// commit it calls happens.
-func (c *Client) RenewAround(ctx context.Context, bucket, name string, copies int, happens func()) (Object, error) {
-	o, err := c.Stat(ctx, bucket, name)
-	if err != nil {
-		return Object{}, err
-	}
-	happens()
-	return c.renewFound(ctx, o, Bucket{Redundancy: copies})
-}
-
 // Ahead returns how many bytes r uses of the budget for read-ahead.
 func (r *Reader) Ahead() int64 {
 	b := r.client.getBudget

@@ -150,7 +150,7 @@ func TestCluster(t *testing.T) {
 		{"EqualReaders", testEqualReaders},
 		{"CutByContent", testCutByContent},
 		{"Redundancy", testRedundancy},
-		{"Renew", testRenew},
+		{"Conversion", testConversion},
 		{"ConcurrentPuts", testConcurrentPuts},
 	} {
 		rng := rand.New(rand.NewPCG(shared.rng.Uint64(), 7))

@@ -30,8 +30,8 @@ func TestCodeOfBucket(t *testing.T) {
 			s, err := w.c.StatBlock(ctx, protocol.HashOf(content))
 			return err == nil && s.References == 1 && s.Code == code
 		})
-		if same, err := w.c.Renew(ctx, w.bucket, "photo"); err != nil || same.Version != put.Version || same.Code != code || same.Redundancy != 0 {
-			t.Errorf("converted, and then renewed: %+v, %v", same, err)
+		if same, err := w.c.Stat(ctx, w.bucket, "photo"); err != nil || same.Version != put.Version || same.Code != code || same.Redundancy != 0 {
+			t.Errorf("converted: %+v, %v", same, err)
 		}
 	}
 
@@ -75,7 +75,7 @@ func TestMoreCopiesConvertALockedVersionThatKeptItsCode(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.put(w.bucket, "photo", randomBytes(w.rng, 2*protocol.MinCodedSize))
-	w.setBucket(w.c, client.BucketChange{Redundancy: new(1)})
+	w.setBucket(w.c, withFewerCopies(1))
 	wait.Until(t, "the conversion has left the version", func() bool {
 		return slices.ContainsFunc(w.listAudit(client.AuditFilter{Bucket: w.bucket}), func(row *pb.AuditRow) bool {
 			return slices.ContainsFunc(row.Settings, func(s *pb.AuditSetting) bool { return s.Name == "locked_objects_left" && s.After == 1 })

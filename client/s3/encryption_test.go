@@ -357,7 +357,7 @@ func testKeyCopies(t *testing.T, w *world) {
 	w.must(400, "GET", "/rekeyed/long", "", redKey.and()...)
 }
 
-// testKeyRotationMeetsACopy: `bucket renew` copies an object to its own name too. A client that is told of success may
+// testKeyRotationMeetsACopy: other programs copy an object to its own name too. A client that is told of success may
 // destroy its old key.
 func testKeyRotationMeetsACopy(t *testing.T, w *world) {
 	const path = "/raced/a"
@@ -365,16 +365,16 @@ func testKeyRotationMeetsACopy(t *testing.T, w *world) {
 	w.must(200, "PUT", "/raced", "")
 	wait.Until(t, "a rotation loses the race", func() bool {
 		w.must(200, "PUT", path, content, redKey.and()...)
-		var renewing sync.WaitGroup
+		var copying sync.WaitGroup
 		var rotated atomic.Bool
-		renewing.Go(func() {
+		copying.Go(func() {
 			for !rotated.Load() {
 				_, _ = w.c.Copy(t.Context(), client.Source{Bucket: "raced", Name: "a"}, "raced", "a") // It may lose too.
 			}
 		})
 		got := w.do("PUT", path, "", blueKey.and(redKey.from(path)...)...)
 		rotated.Store(true)
-		renewing.Wait()
+		copying.Wait()
 		if got.status == 200 {
 			w.mustRead(blueKey, path, content)
 			return false

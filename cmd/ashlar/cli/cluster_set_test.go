@@ -205,9 +205,10 @@ func TestReplicationFactorFollowsNodes(t *testing.T) {
 	g.awaitCopies(3, 3)
 
 	g.run(2, "the write quorum (3) would be above the replication factor (2)", "cluster", "set", "--copies", "2", "--quorum", "3")
-	g.run(0, "replication factor 2 write quorum 2 (automatic), in at least 2 zones", "cluster", "set", "--copies", "2")
+	g.run(4, "the cluster goes from 3 copies to 2 copies", "cluster", "set", "--copies", "2")
+	g.run(0, "replication factor 2 write quorum 2 (automatic), in at least 2 zones", "cluster", "set", "--copies", "2", "--accept-less-redundancy")
 	g.awaitCopies(2, 2)
-	g.run(0, "lost with that disk", "cluster", "set", "--copies", "1")
+	g.run(0, "lost with that disk", "cluster", "set", "--copies", "1", "--accept-less-redundancy")
 	g.awaitCopies(1, 1)
 	g.run(0, `"auto_redundancy": true`, "cluster", "set", "--copies", "auto", "-o", "json")
 	stop()

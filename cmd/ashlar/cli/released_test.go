@@ -26,7 +26,7 @@ var samples = map[string][]string{
 }
 
 // removed has the commands of the last release that are gone on purpose, with their flags and variables.
-var removed []string
+var removed = []string{"ashlar bucket renew"}
 
 // TestReleasedCommandsStay: scripts use the commands, flags and variables of the last release. None of them may disappear
 // unannounced, and each accepts the same values as before. commands.txt has a line for each command, and below it one for

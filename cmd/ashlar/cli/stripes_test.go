@@ -49,7 +49,8 @@ func TestCodeAndBack(t *testing.T) {
 	expect(app.ExitUsage, "bucket set photos --code 6", "--code must be 2 to 16 data blocks")
 	expect(app.ExitUsage, "bucket set photos --code 2+1 --copies 2", "must not have both")
 	expect(app.ExitUsage, "gc set --code-after soon", "--code-after must be a time")
-	expect(app.ExitOK, "bucket set photos --code 2+1", `code +2\+1: 1.5 times the size, survives the loss of 1 node or 1 of 3 zones`, "needs all 3 blockservers", "coded after 1d", "converted in the background")
+	expect(app.ExitPrecondition, "bucket set photos --code 2+1", "the loss of 2 nodes now, and of 1 node afterwards")
+	expect(app.ExitOK, "bucket set photos --code 2+1 --accept-less-redundancy", `code +2\+1: 1.5 times the size, survives the loss of 1 node or 1 of 3 zones`, "needs all 3 blockservers", "coded after 1d", "converted in the background")
 	expect(app.ExitOK, "audit --kind bucket-settings", `code from off to 2\+1`)
 	await("audit --kind bucket-settings", "1 object converted")
 	expect(app.ExitOK, "stat photos/one", `code +2\+1`)
@@ -61,6 +62,6 @@ func TestCodeAndBack(t *testing.T) {
 	await("status", `coded +2.0 MiB in 3.0 MiB \(1.50 times\), 0 B waiting, 0 B spent\nstripes +1 complete; each survives the loss of 1 node now`)
 	await(explain, `(?s)strength +2.*stripe +\w{16}, 2\+1, sealed, whole.* data, on node \d \(this block\).* parity, on node \d`)
 
-	expect(app.ExitOK, "bucket set photos --copies default", "copies +default", "replicated again in the background")
+	expect(app.ExitOK, "bucket set photos --copies default", "copies +default", `from the erasure code 2\+1 to 3 copies`, "converted in the background")
 	await("status", "coded +nothing, 0 B waiting, 0 B spent\nstripes +none")
 }

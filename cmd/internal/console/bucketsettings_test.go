@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/console/consoletest"
 	"github.com/ashlar/ashlar/cmd/internal/console/web"
 	"github.com/ashlar/ashlar/integration/tier"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
 )
 
@@ -39,6 +40,7 @@ func TestSettings(t *testing.T) {
 	}{
 		{"plain", testPlainSettings},
 		{"coded", testCode},
+		{"convert", testRedundancyPlan},
 		{"lock", testLock},
 		{"dry-run", testDryRunFirst},
 		{"hidden", testExpiryWithVersions},
@@ -114,27 +116,27 @@ func (s settingsSite) submit(p *consoletest.Page, changes ...string) *consoletes
 }
 
 func testPlainSettings(s settingsSite) {
+	change := func(name, value, shown string) {
+		before := s.settings()
+		s.Post(s.url("/"+name), "value", "").Expect(400)
+		s.Post(s.url("/"+name), "value", "-1").Expect(400)
+		if s.settings() != before {
+			s.Errorf("a wrong value has changed %s", name)
+		}
+		s.Post(s.url("/"+name), "value", value).Expect(200, shown)
+	}
+	// An empty bucket needs no plan.
+	change("copies", "4", "Changed the replication factor")
+	change("copies", "5", "5 copies need 5 blockservers")
 	s.put("a")
 	s.Get(s.url("")).Expect(200, "Total 5 B 1 object", "Nothing expires", "has no policy")
-	for _, c := range [][3]string{
-		{"versioning", "enabled", "Enabled"},
-		{"versioning", "suspended", "Suspended"},
-		{"trash", " 7d ", "Keeps 7d"},
-		{"snapshots", "daily=7", "every=1d,daily=7"},
-		{"copies", "4", "The existing objects get 4 copies in the background"},
-		{"copies", "5", "5 copies need 5 blockservers"},
-		{"quota", "10B", "50% of 10 B"},
-		{"quota-objects", "1", "has reached its quota"},
-		{"feed", "2d", "Keeps 2d"},
-	} {
-		before := s.settings()
-		s.Post(s.url("/"+c[0]), "value", "").Expect(400)
-		s.Post(s.url("/"+c[0]), "value", "-1").Expect(400)
-		if s.settings() != before {
-			s.Errorf("a wrong value has changed %s", c[0])
-		}
-		s.Post(s.url("/"+c[0]), "value", c[1]).Expect(200, c[2])
-	}
+	change("versioning", "enabled", "Enabled")
+	change("versioning", "suspended", "Suspended")
+	change("trash", " 7d ", "Keeps 7d")
+	change("snapshots", "daily=7", "every=1d,daily=7")
+	change("quota", "10B", "50% of 10 B")
+	change("quota-objects", "1", "has reached its quota")
+	change("feed", "2d", "Keeps 2d")
 	if b := s.settings(); b.TrashKeep != 7*24*time.Hour || b.FeedKeep != 48*time.Hour || b.Redundancy != 5 || b.Quota != (client.Amount{Objects: 1, Bytes: 10}) {
 		s.Errorf("the bucket has %+v", b)
 	}
@@ -168,6 +170,32 @@ func testCode(s settingsSite) {
 	s.Post(s.url("/compression"), "value", "better").Expect(200, "for space. better")
 	s.Post(s.url("/cut"), "value", "on").Expect(400, "by-content or fixed")
 	s.Post(s.url("/cut"), "value", "by-content").Expect(200, "earlier versions. Content-defined")
+}
+
+// testRedundancyPlan: a change that converts objects shows its plan first, and one that weakens them needs the bucket's name.
+func testRedundancyPlan(s settingsSite) {
+	stored, err := s.client.Put(s.Context(), s.bucket, "a", strings.NewReader(strings.Repeat("content ", 10_000)))
+	s.must(err)
+	before := s.settings()
+	plan := s.Post(s.url("/copies"), "value", "1").Expect(200, "from 3 copies to 1 copy", "of no node afterwards", "frees about", "to confirm")
+	s.submit(plan).Expect(400, "to confirm")
+	s.submit(plan, "confirm", "other").Expect(400, "to confirm")
+	// This is the form of a plan that weakened nothing when it was shown.
+	s.Post(s.url("/copies"), "value", "1", "planned", "yes").Expect(412, "of no node afterwards")
+	if s.settings() != before {
+		s.Errorf("without a confirmation, the bucket has got %+v", s.settings())
+	}
+	s.submit(plan, "confirm", s.bucket).Expect(200, "Changed the replication factor")
+	wait.Until(s, "the conversion in place", func() bool {
+		o, err := s.client.Stat(s.Context(), s.bucket, "a")
+		return err == nil && o.Redundancy == 1 && o.Version == stored.Version
+	})
+
+	plan = s.Post(s.url("/code"), "value", "2+1").Expect(200, "from 1 copy to the erasure code 2+1", "which fits").ExpectNo("to confirm")
+	if code := s.settings().Code; code != 0 {
+		s.Errorf("the plan has set the code %s", code)
+	}
+	s.submit(plan).Expect(200, "2+1: 1.5 times the size")
 }
 
 func testLock(s settingsSite) {
