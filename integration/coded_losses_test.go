@@ -225,8 +225,7 @@ func TestChangeOfCode(t *testing.T) {
 	b.putStripes(2)
 	b.awaitCoded()
 
-	b.runCommand("bucket", "set", codedBucket, "--code", "4+2")
-	b.runCommand("bucket", "renew", codedBucket+"/")
+	b.runCommand("bucket", "set", codedBucket, "--code", "4+2", "--accept-less-redundancy")
 	b.awaitCounters("three stripes of 4+2", func(n *pb.Counters) bool {
 		return n.GetSealedStripes() == 3 && n.GetCountedCopies() == 3*6 && b.isSettled(n)
 	})
@@ -235,7 +234,6 @@ func TestChangeOfCode(t *testing.T) {
 	if _, err := b.sdk.SetBucket(b.ctx, codedBucket, client.BucketChange{Redundancy: new(3)}); err != nil {
 		t.Fatal(err)
 	}
-	b.runCommand("bucket", "renew", codedBucket+"/")
 	b.awaitCounters("three copies, and no stripe", func(n *pb.Counters) bool {
 		return n.GetSealedStripes() == 0 && n.GetCountedCopies() == uint64(3*len(b.contents)) && b.isSettled(n)
 	})

@@ -48,9 +48,9 @@ func newWritesBed(t *testing.T, code protocol.Code, cfg cluster.Config) *writesB
 	c, ctx := startCluster(t, cfg)
 	b := &writesBed{codedBed: &codedBed{random: chance.New(t), contents: map[string][]byte{}}}
 	b.connect(t, ctx, c)
+	setCode(t, ctx, b.sdk, codedBucket, code)
 	// The bucket exists only through this inline object.
 	b.put(codedBucket, "0", []byte("inline"))
-	setCode(t, ctx, b.sdk, codedBucket, code)
 	b.runCommand("bucket", "set", codedBucket, "--code-writes", "on")
 	b.setWork(&pb.WorkSetRequest{Pause: 1 << state.ClassCode})
 	return b

@@ -81,7 +81,7 @@ func (c *cluster) testCancelOfFork(t *testing.T, clients map[string]*client.Clie
 	defer func() {
 		must(t, c.operator.Ask(ctx, protocol.PathWorkSet, &pb.WorkSetRequest{Resume: redundancy}, &pb.WorkSetAnswer{}))
 	}()
-	must(t, errorOf(c.operator.SetBucket(ctx, "origin", client.BucketChange{Redundancy: new(1)})))
+	must(t, errorOf(c.operator.SetBucket(ctx, "origin", client.BucketChange{Redundancy: new(1), AcceptLessRedundancy: true})))
 	must(t, errorOf(c.operator.Put(ctx, "origin", "single", bytes.NewReader(oneBlock(211)))))
 	for _, who := range []string{"purger", "tenant"} {
 		name := "origin-until-" + who

@@ -53,6 +53,8 @@ type site struct {
 	buckets     map[string]*bucket
 	// deleted has the last bucket of each name that was deleted here.
 	deleted map[string]deletedBucket
+	// runsLastRelease is true until the site is upgraded.
+	runsLastRelease bool
 }
 
 // newSite starts a cluster. shape has the number of disks of each machine.

@@ -85,6 +85,10 @@ func (s *site) prepare(b *bucket) {
 	if code != "off" && s.w.oneIn(2) {
 		settings = append(settings, "--code-writes", "on")
 	}
+	// A fork and a promoted bucket have objects, and a name may have a trash. On the last release, the bucket is empty.
+	if !s.runsLastRelease {
+		settings = append(settings, acceptLess)
+	}
 	s.run(append([]string{"bucket", "set", b.name}, settings...)...)
 }
 

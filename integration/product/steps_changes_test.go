@@ -61,6 +61,9 @@ func (s *site) propose(args ...string) bool {
 	return r.exit == 0
 }
 
+// acceptLess is for the steps that choose a redundancy whatever the objects have now. Checks take what must survive from status.
+const acceptLess = "--accept-less-redundancy"
+
 func (s *site) nodesUp() []int { return decode[status](s.w, s.run("status")).nodesUp() }
 
 func addDisk(w *world) bool {
@@ -90,7 +93,7 @@ func addMachine(w *world) bool {
 // acceptZoneLoss does what doctor advises when a code no longer fits the machines.
 func (s *site) acceptZoneLoss(bucket string) {
 	for _, code := range decode[status](s.w, s.run("status")).Coding.Codes {
-		s.propose("bucket", "set", bucket, "--code", code.String(), "--accept-zone-loss")
+		s.propose("bucket", "set", bucket, "--code", code.String(), "--accept-zone-loss", acceptLess)
 	}
 }
 
@@ -116,7 +119,7 @@ func drainNode(w *world) bool {
 func setBucketCode(w *world) bool {
 	s, b := w.active, w.pickBucket(anyBucket)
 	code := pick(w, "2+1", "2+1", "2+2", "3+1", "4+2", "auto", "off")
-	args := []string{"bucket", "set", b.name, "--code", code}
+	args := []string{"bucket", "set", b.name, "--code", code, acceptLess}
 	if code != "off" {
 		args = append(args, "--code-writes", pick(w, "on", "off"))
 	}
@@ -132,7 +135,7 @@ func setBucketCode(w *world) bool {
 
 func setBucketCopies(w *world) bool {
 	s, b := w.active, w.pickBucket(anyBucket)
-	if !s.propose("bucket", "set", b.name, "--copies", fmt.Sprint(min(pick(w, 1, 2, 2, 3, 4), len(s.nodesUp())))) {
+	if !s.propose("bucket", "set", b.name, "--copies", fmt.Sprint(min(pick(w, 1, 2, 2, 3, 4), len(s.nodesUp()))), acceptLess) {
 		return false
 	}
 	s.put(b, pick(w, objectNames...), blockBytes)
@@ -140,7 +143,8 @@ func setBucketCopies(w *world) bool {
 }
 
 func setClusterCopies(w *world) bool {
-	return w.active.propose("cluster", "set", "--copies", pick(w, "1", "2", "2", "3", "4", "auto"), "--quorum", pick(w, "auto", "auto", "1", "2", "3"))
+	return w.active.propose("cluster", "set", acceptLess,
+		"--copies", pick(w, "1", "2", "2", "3", "4", "auto"), "--quorum", pick(w, "auto", "auto", "1", "2", "3"))
 }
 
 // backUpIntoBlocks makes the backup for which deletes and stripes wait.

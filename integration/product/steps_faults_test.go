@@ -65,7 +65,7 @@ func finishCoding(w *world) bool {
 	if b == nil || !s.fitsCode() {
 		return false
 	}
-	s.run("bucket", "set", b.name, "--code", "2+1")
+	s.run("bucket", "set", b.name, "--code", "2+1", acceptLess)
 	for range 2 {
 		s.put(b, pick(w, objectNames...), blockBytes)
 		s.checkChanges()
@@ -90,7 +90,7 @@ func writeStripes(w *world) bool {
 	if b == nil || !s.fitsCode() {
 		return false
 	}
-	s.run("bucket", "set", b.name, "--code", "2+1", "--code-writes", "on", "--cut", "fixed", "--block-size", "1MiB")
+	s.run("bucket", "set", b.name, "--code", "2+1", acceptLess, "--code-writes", "on", "--cut", "fixed", "--block-size", "1MiB")
 	s.run("resync", "pause", "code") // So a stripe can only be from the put.
 
 	// For a moment after a restart, the gateway may avoid a node and write copies.

@@ -26,6 +26,7 @@ func (w *world) writeAndUpgrade() {
 		h.machine.SetBinary(*binary)
 		h.start()
 	}
+	s.runsLastRelease = false
 	w.await(func() string {
 		if r := s.ask("cluster", "upgrade", "finalize"); r.exit != 0 {
 			return r.String()

@@ -112,6 +112,7 @@ func (w *world) runTwoSites(oldRelease string) {
 		w.release = oldRelease
 	}
 	w.active = w.newSite("A", shape, true)
+	w.active.runsLastRelease = w.isUpgraded
 	w.release = ""
 	// One disk costs a third of the CPU of three.
 	w.standby = w.newSite("B", []int{pick(w, 1, 1, 3)}, false)

@@ -56,7 +56,7 @@ var notProperties = map[string]string{
 		"record.Object.attributes record.Object.lock record.Object.imported record.Trashed.object client.Object.Lock",
 	"it says where something is":   "client.Bucket.Name client.Object.Bucket client.Object.Name",
 	"it describes the cluster":     "client.Bucket.EncryptionRequired client.Bucket.DefaultBlockSize",
-	"it is an option of a request": "client.BucketChange.AcceptZoneLoss client.BucketChange.AcceptWiderAccess",
+	"it is an option of a request": "client.BucketChange.AcceptZoneLoss client.BucketChange.AcceptLessRedundancy client.BucketChange.AcceptWiderAccess",
 	"it says when something happened to a bucket in this cluster": "record.Bucket.version record.Bucket.adopted record.Bucket.created record.Bucket.created_unix_ms " +
 		"record.Bucket.lifecycle record.Bucket.source_clock record.Bucket.access_changed record.Bucket.rights_kept_since record.Bucket.scheduled_since_ms record.Setting.version " +
 		"client.Bucket.Version client.Bucket.Created client.Bucket.CreatedAt client.Bucket.Lifecycle",

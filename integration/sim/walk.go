@@ -263,6 +263,7 @@ func (s *server) setBucket(bucket string, change func(*pb.BucketInfo)) {
 			Bucket: bucket, TrashKeepMs: b.TrashKeepMs, Redundancy: b.Redundancy, IfVersion: b.Version,
 			Convert: b.Code != code && s.w.step%2 == 0, Code: b.Code, CodeWrites: b.Code != 0 && s.w.opt.Born,
 			AcceptZoneLoss: b.Code != 0 && !s.w.shape.stripes.zoned,
+			MayWeaken:      (b.Redundancy != copies || b.Code != code) && s.w.step%3 > 0,
 		}}}, nil)
 	}
 }

@@ -65,7 +65,7 @@ func (t *run) startCoding(ctx context.Context) error {
 	})
 }
 
-// setCode sets an erasure code that applies at write time. The tails of objects, shared blocks and the renewed archive
+// setCode sets an erasure code that applies at write time. The tails of objects, shared blocks and existing objects
 // are coded in the background.
 func setCode(ctx context.Context, sdk *client.Client, code protocol.Code) error {
 	_, err := sdk.SetBucket(ctx, bucket, client.BucketChange{Code: &code, CodeWrites: new(code != 0)})
@@ -88,22 +88,15 @@ func (t *run) checkCodedWrites() error {
 	return nil
 }
 
-// changeCodes reads the archive and changes the bucket's code, until stop is closed. It renews only the archive,
-// because the history would not know the new versions of other objects.
+// changeCodes reads the archive and changes the bucket's code, until stop is closed.
 func (t *run) changeCodes(sdk *client.Client, stop <-chan struct{}) {
 	p, names := t.newPacer(t.allClients()), slices.Sorted(maps.Keys(t.archive))
 	changes, changed := 0, time.Now()
-	var toRenew []string
 	p.repeat(stop, func() {
 		ctx, cancel := context.WithTimeout(context.Background(), patient)
 		defer cancel()
 		if time.Since(changed) > t.cfg.Load/codeChanges && setCode(ctx, sdk, codes[(changes+1)%len(codes)]) == nil {
-			changes, changed, toRenew = changes+1, time.Now(), names
-		}
-		if len(toRenew) > 0 {
-			if _, err := sdk.Renew(ctx, bucket, toRenew[0]); err == nil { // a fault may be in force
-				toRenew = toRenew[1:]
-			}
+			changes, changed = changes+1, time.Now()
 		}
 		name := names[p.r.IntN(len(names))]
 		switch got, err := readDigest(ctx, sdk, name); {
@@ -130,7 +123,7 @@ func (t *run) checkCodes(ctx context.Context) error {
 		maps.Copy(want, t.archive)
 		backup, backupAt := filepath.Join(t.cfg.Dir, "backup"), t.r.IntN(len(codes)-1)
 		for i, code := range codes[:len(codes)-1] {
-			err := renewAll(ctx, sdk, code, want)
+			err := convertAll(ctx, sdk, code, want)
 			if err == nil && i == backupAt {
 				err = t.runCommand(ctx, "cluster", "backup", backup)
 			}
@@ -176,7 +169,7 @@ func (t *run) checkReturnToCopies(ctx context.Context, want digests) error {
 		if err := waitUntil(ctx, func(ctx context.Context) error { return compareDigests(ctx, sdk, want) }); err != nil {
 			return fmt.Errorf("after the restore: %w", err)
 		}
-		if err := renewAll(ctx, sdk, 0, want); err != nil {
+		if err := convertAll(ctx, sdk, 0, want); err != nil {
 			return err
 		}
 		return t.checkCode(ctx, sdk, 0, want)
@@ -190,16 +183,23 @@ func (t *run) runCommand(ctx context.Context, args ...string) error {
 	return nil
 }
 
-func renewAll(ctx context.Context, sdk *client.Client, code protocol.Code, objects digests) error {
+// convertAll sets a code, and waits until all objects ask for it.
+func convertAll(ctx context.Context, sdk *client.Client, code protocol.Code, objects digests) error {
 	if err := waitUntil(ctx, func(ctx context.Context) error { return setCode(ctx, sdk, code) }); err != nil {
 		return err
 	}
-	for name := range objects {
-		if _, err := sdk.Renew(ctx, bucket, name); err != nil {
-			return fmt.Errorf("renew %s: %w", name, err)
+	return waitUntil(ctx, func(ctx context.Context) error {
+		for name := range objects {
+			o, err := sdk.Stat(ctx, bucket, name)
+			if err != nil {
+				return fmt.Errorf("stat %s: %w", name, err)
+			}
+			if o.Blocks > 0 && o.Code != code {
+				return fmt.Errorf("%s is not converted: %+v", name, o)
+			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 func (t *run) checkCode(ctx context.Context, sdk *client.Client, code protocol.Code, want digests) error {

@@ -65,7 +65,7 @@ func TestOnlyALastCopyUsesTheReserve(t *testing.T) {
 }
 
 func TestOneOfTwoLostCopiesUsesTheReserve(t *testing.T) {
-	b := newBed(t, 4, func(s *record.Settings) { s.Quorum = 1 })
+	b := newBed(t, 4, func(s *record.Settings) { s.FeatureLevel, s.Quorum = state.FeatureLevel, 1 })
 	b.commitBlock("a", 1)
 	var canWait []bool
 	for _, n := range b.plan(b.observe()).Orders {

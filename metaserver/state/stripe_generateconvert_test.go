@@ -33,7 +33,11 @@ type convertingBed struct {
 	wasLocked map[string]bool
 	// wasReset has the buckets whose deletion has changed their redundancy.
 	wasReset map[string]bool
-	events   map[string]int
+	// mayWeaken has the buckets whose running conversion may have consent, and mustWeaken those where it certainly has.
+	mayWeaken, mustWeaken map[string]bool
+	// wasStronger has the content types of all versions that have survived more failures than their bucket asked for.
+	wasStronger map[string]bool
+	events      map[string]int
 }
 
 // openUpload has a session of its own.
@@ -52,16 +56,17 @@ type owner struct {
 
 // TestRandomConversions converts buckets in short steps, among random commands on versions, locks, the trash, snapshots,
 // uploads, holds, prefix jobs and stripes. Every invariant must hold after each. A step changes only what objects ask
-// for, weakens no locked version, and lowers no replication factor. While no conversion runs, no other object is left to
-// convert. The runs begin at feature level 3 or 10, and some have no erasure codes.
+// for, and weakens no locked version. Below feature level 11 it lowers no replication factor, and from then on it weakens
+// only with consent. While no conversion runs, no other object is left to convert. The runs are at level 3, 10 or 11, and
+// some have no erasure codes.
 func TestRandomConversions(t *testing.T) {
 	tier.Need(t, tier.CI)
 	const steps, mostRuns = 400, 120
 	rng, events := rand.New(rand.NewPCG(chance.Seed(t), 0)), map[string]int{}
-	runs, needsAllEvents := max(runLength(300), 3), tier.Sample(false, true, true)
+	runs, needsAllEvents := max(runLength(300), 5), tier.Sample(false, true, true)
 	wanted := []string{
 		"converted in o", "converted in V", "converted in t", "converted in Y", "converted with pages", "converted with a lock", "left with a lock", "stripe sealed",
-		"more copies", "bucket found",
+		"more copies", "fewer copies", "left without consent", "bucket found",
 		"append-upload", "undelete", "delete-versions", "copy-prefix-step", "hold", "empty-trash", "trim-past", "unreference", "dissolve-stripes",
 	}
 	for run := 0; run < runs || needsAllEvents && slices.ContainsFunc(wanted, func(event string) bool { return events[event] == 0 }); run++ {
@@ -70,11 +75,12 @@ func TestRandomConversions(t *testing.T) {
 		}
 		b := &convertingBed{stripeBed: &stripeBed{machine: newMachine(t)}, rng: rng, buckets: []string{"coded", "other"}, events: events}
 		b.wasLocked, b.wasReset = map[string]bool{}, map[string]bool{}
+		b.mayWeaken, b.mustWeaken, b.wasStronger = map[string]bool{}, map[string]bool{}, map[string]bool{}
 		b.redundancies = []uint32{0, 0, 1, 4, 2<<8 | 1, 2<<8 | 1, 2<<8 | 2, 2<<8 | 3}
-		if run%3 == 1 {
+		if run%5%2 == 1 {
 			b.redundancies = []uint32{0, 0, 1, 2, 3, 4}
 		}
-		b.bootstrapAt([]uint32{3, 10, 10}[run%3], 5)
+		b.bootstrapAt([]uint32{3, 10, 10, 11, 11}[run%5], 5)
 		b.mustApply(createBucketCommand("coded", &pb.BucketChange{}))
 		if rng.IntN(3) > 0 {
 			b.mustApply(updateBucketCommand("coded", &pb.BucketChange{Versioning: versioningEnabled, ObjectLock: true}))
@@ -156,9 +162,18 @@ func (b *convertingBed) anyPage() (blocks *pb.Blocks, claims []*pb.Claim) {
 
 func (b *convertingBed) changeBucket(bucket string) {
 	copies, code := state.SplitRedundancy(seeded.Pick(b.rng, b.redundancies...))
+	before, hasConsent := b.bucketInfo(bucket), b.Level() >= state.LowersCopiesLevel && b.rng.IntN(2) == 0
 	b.mustApply(&record.Command{Body: &record.Command_PutBucket{PutBucket: &record.PutBucket{
-		Bucket: bucket, Redundancy: copies, Code: uint32(code), Convert: true, TrashKeepMs: seeded.Pick[uint64](b.rng, 0, 1000), IfVersion: b.bucketInfo(bucket).GetVersion(),
+		Bucket: bucket, Redundancy: copies, Code: uint32(code), Convert: true, MayWeaken: hasConsent,
+		TrashKeepMs: seeded.Pick[uint64](b.rng, 0, 1000), IfVersion: before.GetVersion(),
 	}}})
+	hasBlocks := slices.ContainsFunc(slices.Collect(maps.Values(b.readOwners())), func(o owner) bool { return o.bucket == bucket })
+	switch isSame := before.Redundancy == copies && before.Code == uint32(code); {
+	case !hasBlocks: // An empty bucket begins no conversion, and keeps one that runs.
+		b.mayWeaken[bucket], b.mustWeaken[bucket] = b.mayWeaken[bucket] || hasConsent, false
+	case hasConsent || !isSame:
+		b.mayWeaken[bucket], b.mustWeaken[bucket] = hasConsent, hasConsent
+	}
 }
 
 // continueUpload begins an upload, adds a page to one, or commits it.
@@ -299,13 +314,19 @@ func (b *convertingBed) takeStep(bucket string) {
 		isLocked := now.Lock.GetLegalHold()
 		staysReplicated := max(from, now.Redundancy) <= protocol.MaxRedundancy
 		gain := b.survivedLosses(now.Redundancy) - b.survivedLosses(from)
-		weakensLocked, addsNoCopy := isLocked && gain < 0, staysReplicated && gain <= 0
-		if now.bucket != bucket || weakensLocked || addsNoCopy {
+		weakensLocked, isUnasked := isLocked && gain < 0, staysReplicated && gain <= 0
+		if b.Level() >= state.LowersCopiesLevel {
+			isUnasked = gain < 0 && !b.mayWeaken[bucket]
+		}
+		if now.bucket != bucket || weakensLocked || isUnasked {
 			b.tb.Fatalf("entry %d: a step in bucket %s has converted %q from %d: %v", b.index, bucket, key, from, now)
 		}
 		b.events[fmt.Sprintf("converted in %c", now.table)]++
-		if staysReplicated {
+		if staysReplicated && gain > 0 {
 			b.events["more copies"]++
+		}
+		if staysReplicated && gain < 0 {
+			b.events["fewer copies"]++
 		}
 		if isLocked {
 			b.events["converted with a lock"]++
@@ -327,16 +348,28 @@ func (b *convertingBed) checkNoneLeft() {
 		lacksCopies := b.Level() >= 10 && code == 0 && row.Code == 0 && b.survivedLosses(o.Redundancy) < b.survivedLosses(row.Redundancy)
 		// The deletion of a bucket may reset its redundancy, and leaves what it had as it is.
 		isOfDeleted := o.table != state.TableObjects && b.wasReset[o.bucket]
+		asked := cmp.Or(row.Code, row.Redundancy)
+		isStronger := b.Level() >= state.LowersCopiesLevel && b.survivedLosses(o.Redundancy) > b.survivedLosses(asked)
+		b.wasStronger[o.ContentType] = b.wasStronger[o.ContentType] || isStronger
 		switch {
 		case slices.Contains(running, o.bucket):
+		case b.mustWeaken[o.bucket] && o.Redundancy != asked && !b.wasLocked[o.ContentType] && !b.wasReset[o.bucket]:
+			b.tb.Fatalf("entry %d: a conversion with consent has ended, and %q asks for %d in a bucket with %d", b.index, key, o.Redundancy, asked)
 		case lacksCopies && !isOfDeleted && !slices.Contains(running, ""):
 			b.tb.Fatalf("entry %d: no conversion runs, and %q asks for %d copies in a bucket with %d", b.index, key, o.Redundancy, row.Redundancy)
 		case uint32(code) == row.Code:
 		case b.wasReset[o.bucket]:
 		case b.wasLocked[o.ContentType]:
 			b.events["left with a lock"]++
+		case b.wasStronger[o.ContentType]:
+			b.events["left without consent"]++
 		default:
 			b.tb.Fatalf("entry %d: no conversion runs, and %q has the code %d in a bucket with %d", b.index, key, code, row.Code)
+		}
+	}
+	for _, bucket := range b.buckets {
+		if !slices.Contains(running, bucket) {
+			b.mayWeaken[bucket], b.mustWeaken[bucket] = false, false
 		}
 	}
 }

@@ -150,6 +150,7 @@ func (w *world) changeBucket() any {
 		w.Require(err)
 		return &record.PutBucket{
 			Bucket: bucket, TrashKeepMs: seeded.Pick[uint64](w.rng, 0, day), Redundancy: w.rng.Uint32N(3), IfVersion: info.GetBucket().GetVersion(),
+			MayWeaken: w.chance(0.5),
 		}
 	case 1:
 		change.Versioning = pb.Versioning_VERSIONING_SUSPENDED

@@ -30,6 +30,7 @@ func (w *world) codeObject() any {
 	w.Require(err)
 	w.apply(&record.PutBucket{
 		Bucket: buckets[0], TrashKeepMs: info.GetBucket().GetTrashKeepMs(), Code: uint32(code), Convert: true, IfVersion: info.GetBucket().GetVersion(),
+		MayWeaken: w.chance(0.5),
 	})
 	w.apply(&record.ConvertStep{Bucket: buckets[0], Count: 1 + w.rng.Uint32N(8)})
 	placing, err := state.ReadPlacing(w.table)

@@ -29,7 +29,7 @@ func (n Name) isPrefixOf(object Name) bool {
 // content is what an object or upload consists of. asks is its replication factor; 0 means the cluster's default.
 type content struct {
 	asks uint32
-	// mayAsk has other replication factors that a conversion may have given it, and that may be lower at another
+	// mayAsk has other replication factors that a conversion may have given it, and that are lower, or may be at another
 	// factor of the cluster.
 	mayAsk []uint32
 	hashes []byte
@@ -43,12 +43,12 @@ func (c *content) add(b *pb.Blocks) {
 }
 
 // noteConversion records that the content may have been converted to what its bucket asks for.
-func (c *content) noteConversion(asks uint32) {
+func (c *content) noteConversion(asks uint32, mayWeaken bool) {
 	followsCluster := asks == 0 || c.asks == 0 || slices.Contains(c.mayAsk, 0)
 	switch {
 	case asks > protocol.MaxRedundancy:
 		c.asks = asks
-	case followsCluster && asks != 1 && !slices.Contains(c.mayAsk, asks):
+	case (followsCluster || mayWeaken) && !slices.Contains(c.mayAsk, asks):
 		c.mayAsk = append(c.mayAsk, asks)
 	}
 }
@@ -82,11 +82,16 @@ type Objects struct {
 	copyJobs map[protocol.Version]*copyJob
 	uploads  map[string]upload
 	asks     map[string]uint32
+	// mayWeaken has the buckets whose objects may lose copies to what the bucket asks for now.
+	mayWeaken map[string]bool
 }
 
 // New returns an Objects without any object.
 func New() *Objects {
-	return &Objects{map[Name]object{}, map[protocol.Version]Name{}, map[protocol.Version]*copyJob{}, map[string]upload{}, map[string]uint32{}}
+	return &Objects{
+		objects: map[Name]object{}, prefixes: map[protocol.Version]Name{}, copyJobs: map[protocol.Version]*copyJob{},
+		uploads: map[string]upload{}, asks: map[string]uint32{}, mayWeaken: map[string]bool{},
+	}
 }
 
 // NoteResult records the first result of a request. The function there returns the present
@@ -96,11 +101,13 @@ func (o *Objects) NoteResult(cmd *record.Command, r *record.Result, there func(N
 	version := state.VersionFromPB(r.Version)
 	switch b := cmd.Body.(type) {
 	case *record.Command_PutBucket:
-		o.asks[b.PutBucket.Bucket] = cmp.Or(b.PutBucket.Code, b.PutBucket.Redundancy)
+		bucket, asks := b.PutBucket.Bucket, cmp.Or(b.PutBucket.Code, b.PutBucket.Redundancy)
+		keepsConsent := o.mayWeaken[bucket] && asks == o.asks[bucket]
+		o.asks[bucket], o.mayWeaken[bucket] = asks, b.PutBucket.MayWeaken || keepsConsent
 	case *record.Command_ConvertStep: // The step does not say which objects it has converted.
 		for name, at := range o.objects {
 			if name.Bucket == b.ConvertStep.Bucket && at.content != nil {
-				at.content.noteConversion(o.asks[name.Bucket])
+				at.content.noteConversion(o.asks[name.Bucket], o.mayWeaken[name.Bucket])
 			}
 		}
 	case *record.Command_CreateUpload:
@@ -215,6 +222,7 @@ func (o *Objects) Reset(known []*pb.ObjectInfo, jobs []*record.PrefixJob, asks [
 		}
 	}
 	for _, b := range asks {
-		o.asks[b.Bucket] = cmp.Or(b.Code, b.Redundancy)
+		// The restored metadata may have a conversion with consent.
+		o.asks[b.Bucket], o.mayWeaken[b.Bucket] = cmp.Or(b.Code, b.Redundancy), true
 	}
 }
