@@ -21,7 +21,7 @@ buckets:
     ownership: BucketOwnerEnforced # no access control lists; the default is ObjectWriter
 
   cache:
-    copies: 1 # for objects stored from now on: 1 to 5, or default for the cluster's
+    copies: 1 # the replication factor: 1 to 5, or default for the cluster's
 
   ledger:
     owner: finance # keys of this owner can use the bucket; the default is ashlar
