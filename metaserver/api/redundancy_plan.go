@@ -29,7 +29,7 @@ func (a *API) redundancyPlan(ctx context.Context, q *pb.RedundancyPlanRequest) (
 func (a *API) approveRedundancy(ctx context.Context, cmd *record.PutBucket) error {
 	_, err := a.planWithSpace(ctx, func(p *space.Planner) (*pb.RedundancyPlan, error) {
 		plan, err := p.PlanBucket(cmd)
-		if err == nil && cmd.MayWeaken && plan.Text == "" && !cmd.Convert {
+		if err == nil && cmd.MayWeaken && plan.MoreBytes == 0 && !cmd.Convert {
 			// The consent is for objects that have kept more copies from an earlier setting.
 			err = p.CheckLowering()
 		}

@@ -47,10 +47,11 @@ type change struct {
 func (p *Planner) PlanBucket(q *record.PutBucket) (*pb.RedundancyPlan, error) {
 	row, errRow := state.BucketRow(p.r, q.Bucket)
 	usage, errUsage := state.BucketUsage(p.r, &pb.UsageRequest{Bucket: q.Bucket})
-	if err := cmp.Or(errRow, errUsage); err != nil {
+	clusters := p.placing.Redundancy
+	strongest, errSample := state.SampleStrongest(p.r, q.Bucket, clusters)
+	if err := cmp.Or(errRow, errUsage, errSample); err != nil {
 		return nil, err
 	}
-	clusters := p.placing.Redundancy
 	c := change{
 		subject: "bucket " + q.Bucket, before: cmp.Or(row.Code, row.Redundancy, clusters), after: cmp.Or(q.Code, q.Redundancy, clusters),
 		bytes: p.estimateStoredBytes(usage.Buckets[0].GetTotal().GetBytes()), nodes: p.placing.ListPlaced(),
@@ -66,6 +67,10 @@ func (p *Planner) PlanBucket(q *record.PutBucket) (*pb.RedundancyPlan, error) {
 	}
 	if plan.Text != "" && q.Code != 0 && !q.CodeWrites && clusters < state.WorthOf(q.Code) {
 		plan.Text += fmt.Sprintf(". New objects have %s until they are coded, unless --code-writes is on", text.Count(clusters, "copy"))
+	}
+	if !Weakens(plan) && c.countSurvived(max(strongest, 1)) > c.countSurvived(c.after) {
+		plan.Text = cmp.Or(plan.Text, c.subject+" has "+nameOf(c.after)) +
+			". Some objects still have " + nameOf(strongest) + " from an earlier setting, which only --accept-less-redundancy changes"
 	}
 	if Weakens(plan) && row.Code == 0 && q.Code == 0 {
 		if err := p.CheckLowering(); err != nil {
@@ -111,6 +116,9 @@ func (p *Planner) PlanCluster(q *pb.ClusterSetRequest) (*pb.RedundancyPlan, erro
 		return &pb.RedundancyPlan{}, err
 	}
 	plan := p.plan(c)
+	if Weakens(plan) && p.cluster.Locks.GetBuckets() > 0 {
+		plan.Text += ". Object lock allows it only after `ashlar cluster last-resort`"
+	}
 	return plan, judge(plan, q.AcceptLessRedundancy)
 }
 

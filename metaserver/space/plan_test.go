@@ -137,6 +137,17 @@ func TestPlansOfABucket(t *testing.T) {
 	}
 }
 
+func TestAPlanNamesObjectsThatHaveKeptMoreCopies(t *testing.T) {
+	b := newBed(t, 10, 0, 100, 100, 100)
+	b.apply(&record.Command{Body: &record.Command_PutBucket{PutBucket: &record.PutBucket{Bucket: "docs", Redundancy: 1}}})
+	for _, copies := range []uint32{1, 2} {
+		plan, err := b.planner().PlanBucket(&record.PutBucket{Bucket: "docs", Redundancy: copies})
+		if protocol.KindOf(err) == protocol.PreconditionFailed || !strings.Contains(plan.GetText(), "still have 3 copies") {
+			t.Errorf("%d copies: %v, %v", copies, plan, err)
+		}
+	}
+}
+
 func TestPlansOfTheCluster(t *testing.T) {
 	p := newBed(t, 10, 0, 100, 100, 100).planner()
 	if _, err := p.PlanCluster(&pb.ClusterSetRequest{Redundancy: 1}); protocol.KindOf(err) != protocol.PreconditionFailed {

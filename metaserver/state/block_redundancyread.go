@@ -59,6 +59,25 @@ func (p *Placing) ListPlaced() (nodes []uint32) {
 // EstimateBytesFollowingCluster returns the size of one copy of the blocks that have the cluster's replication factor.
 func EstimateBytesFollowingCluster(c *record.Cluster) uint64 { return estimateLoads(c, nil)[0].bytes }
 
+// strongestSample is how many objects SampleStrongest reads in each table.
+const strongestSample = 256
+
+// SampleStrongest returns the redundancy that survives most among the first objects and noncurrent versions of a bucket,
+// or 0 if none has blocks. clusters is the cluster's replication factor.
+func SampleStrongest(r Reader, bucket string, clusters uint32) (strongest uint32, err error) {
+	for _, table := range []byte{tableObjects, tableHistory} {
+		left := strongestSample
+		err = cmp.Or(err, scanRows(r, keyOfName(table, bucket, ""), func(_ []byte, o *record.Object) bool {
+			if asked := cmp.Or(o.Redundancy, clusters); o.BlockCount > 0 && WorthOf(asked) > WorthOf(strongest) {
+				strongest = asked
+			}
+			left--
+			return left > 0
+		}))
+	}
+	return strongest, err
+}
+
 // LackingCopies describes the copies that blocks lack, from a sample.
 type LackingCopies struct {
 	// Bytes is the space that all of them need.

@@ -32,6 +32,9 @@ func (w wantedBucket) planRedundancy(ctx context.Context, b bucket, p *Plan) err
 	accepted := change
 	accepted.AcceptLessRedundancy = true
 	judge := func(ctx context.Context, p *Plan) (refusal string, err error) {
+		if used, err := b.client.Usage(ctx, w.name); err == nil && used.Total.Bytes == 0 {
+			return "", nil // A leader that is not upgraded yet has no plans, and an empty bucket needs none.
+		}
 		plan, err := b.client.PlanRedundancy(ctx, w.name, accepted)
 		return p.judgeRedundancy(plan, err, "ashlar bucket set "+w.name+flagsOf(joined.changes))
 	}
