@@ -15,8 +15,8 @@ func openMachine(t state.Table, m Mutant) (*state.Machine, error) {
 func ruleMutants() (out []Mutant) {
 	for _, r := range state.Rules() {
 		// Other packages test some rules: locks simulates object lock, past simulates snapshots and undo, and api simulates
-		// access control, with its authorization decisions. The rules of imports and of restores, CountIndexesTags and
-		// CopyOwnsInline need no faults, and have scenarios in package state.
+		// access control, with its authorization decisions. The rules of imports, of restores and of their quotas,
+		// CountIndexesTags and CopyOwnsInline need no faults, and have scenarios in package state.
 		isOfLocks := r >= state.LockHolds && r <= state.NodesRememberLocks
 		isOfOtherWorlds := r >= state.SnapshotPins && r <= state.CursorMovesOnce
 		isOfOtherTests := r >= state.CopyOwnsInline

@@ -111,7 +111,8 @@ func (d *decider) requireCopyPast(q *pb.CopyPastRequest) error {
 		return d.require(requests[len(source):]...)
 	}
 	isUndo := len(q.Restore.GetWho()) > 0
-	q.Restore.AnyOwner = isUndo && d.seesAllSenders()
+	q.Restore.ByOperator = d.seesAllSenders()
+	q.Restore.AnyOwner = isUndo && q.Restore.ByOperator
 	return d.inPast(q.GetBucket(), q.GetAt(), func() error { return d.requirePastJob(q.GetBucket(), isUndo, requests) })
 }
 

@@ -100,7 +100,7 @@ func guardForkSource(bucket string, row *record.Bucket) error {
 // guardForkQuota refuses a fork that is sure to fail. Each object is checked again when it is copied.
 func (a *applier) guardForkQuota(bucket string, row *record.Bucket, all amount) error {
 	used := a.usageOf(bucket)
-	if limit := findExcess(row, used.total(), all); limit != nil {
+	if limit := findExcess(quotaOf(row), used.total(), all); limit != nil {
 		return protocol.Errorf(protocol.QuotaExceeded, "the name %s has a quota of %s%s and uses %s, so the fork's %s would not fit; choose another name",
 			bucket, limit.show(limit.of(quotaOf(row))), limit.unit, limit.show(limit.of(used.total())), limit.show(limit.of(all)))
 	}

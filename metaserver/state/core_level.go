@@ -114,6 +114,7 @@ import (
 //	11 a member that does not support it is refused, as at every level
 //	   a conversion also takes copies, and weakens objects only with consent (stripe_convert.go)
 //	   a block on its last copy says whether it has lost the others (block_draft.go)
+//	   under a quota, a restore or an undo moves content back instead of copying it, and may exceed the quota (quota_recovery.go)
 const FeatureLevel = 11
 
 // Level returns the current feature level; 0 before Bootstrap.

@@ -165,7 +165,7 @@ const (
 	ZonesMarked
 	// UsageBehindCursor: during the initial usage scan, only changes to rows that the scan has passed update the usage.
 	UsageBehindCursor
-	// QuotaHolds: no write makes a bucket grow above its quota.
+	// QuotaHolds: no write, except for a recovery, makes a bucket grow above its quota.
 	QuotaHolds
 	// ChangeMovesTags: a change of an object's tags changes the tag index too.
 	ChangeMovesTags
@@ -316,6 +316,12 @@ const (
 	DropNeedsSealed
 	// CopyOwnsInline: the copy of a small object gets its own row of content, which outlives the source.
 	CopyOwnsInline
+	// RecoveryMovesContent: under a quota, a restore or an undo moves content out of the trash or a snapshot, so it counts once.
+	RecoveryMovesContent
+	// RecoveryPassesQuota: a restore or an undo may exceed a quota.
+	RecoveryPassesQuota
+	// RecoveryIsBounded: only an operator's restore or undo takes the usage above twice the quota.
+	RecoveryIsBounded
 	// LossLeavesGap: a time is not read from object versions if one of that time was removed, or was put back later.
 	LossLeavesGap
 	// UndoNeedsLink: an undo leaves a name alone, and reports it, if the version that its senders have replaced is gone.

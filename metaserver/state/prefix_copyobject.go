@@ -77,7 +77,9 @@ func (s *copyStep) copyObject(p pendingCopy, source *record.Object) (finished bo
 	case s.deniesEncryptionOf(s.job, source):
 		s.noteFailure(p, protocol.Unauthorized)
 		return true
-	case s.guardQuota(s.writeOfCopy(p, name, source)) != nil: // in every step, including the one that stores the object
+	}
+	w := s.writeOfCopy(p, name, source)
+	if s.guardQuota(w) != nil { // in every step, including the one that stores the object
 		s.noteFailure(p, protocol.QuotaExceeded)
 		return true
 	}
@@ -103,9 +105,12 @@ func (s *copyStep) copyObject(p pendingCopy, source *record.Object) (finished bo
 		keepDateAndETag(object, source)
 	}
 	handedOver := s.canHandOver(p, source)
-	if handedOver {
+	switch {
+	case w.restores != removedContent{}:
+		s.moveContent(w, object)
+	case handedOver:
 		object.Blocks, object.Upload, object.Redundancy = source.Blocks, source.Upload, source.Redundancy
-	} else if source.BlockCount > 0 {
+	case source.BlockCount > 0:
 		switch s.copyBlocks(p, source, object) {
 		case blocksPending:
 			return false
@@ -141,9 +146,10 @@ func (s *copyStep) targetName(source string) string {
 	return s.job.Copy.ToPrefix + strings.TrimPrefix(source, s.job.Prefix)
 }
 
-// writeOfCopy describes the copy of source to name for the check of quotas.
+// writeOfCopy describes the copy of source to name.
 func (s *copyStep) writeOfCopy(p pendingCopy, name string, source *record.Object) write {
 	w := write{bucket: s.job.Copy.ToBucket, name: name, size: source.Size, jobOwner: s.job.Owner, markerOwner: oldOwner(source)}
+	w.restores, w.allowance = s.findReusable(name, source), s.allowance()
 	if s.job.Copy.Moves {
 		w.removes = &pb.ObjectVersion{Bucket: s.job.Bucket, Name: p.name}
 	}

@@ -27,9 +27,8 @@ type precheck struct {
 
 // quotaAccount follows the usage of a bucket or an owner through a job.
 type quotaAccount struct {
-	// limits has only the fields of a quota.
-	limits *record.Bucket
-	used   amount
+	// limit is what the job's allowance makes of the quota.
+	limit, used amount
 	// growth is what the objects so far add, and peak the most that it has been.
 	growth, peak amount
 }
@@ -143,8 +142,8 @@ func (c *precheck) startOnOverlay(cmd *record.Command) error {
 
 func (c *precheck) openAccounts(after *pb.PrefixCheckCursor) error {
 	bucket := c.job.Copy.ToBucket
-	c.ofBucket = newQuotaAccount(c.bucketRow(bucket), c.usageOf(bucket).total(), after.GetBucket())
-	c.ofOwner = newQuotaAccount(&record.Bucket{}, amount{}, after.GetOwner())
+	c.ofBucket = newQuotaAccount(c.allowance().limit(quotaOf(c.bucketRow(bucket))), c.usageOf(bucket).total(), after.GetBucket())
+	c.ofOwner = newQuotaAccount(amount{}, amount{}, after.GetOwner())
 	owner, creation, err := c.findChargedOwner(write{bucket: bucket, jobOwner: c.job.Owner}, bucket)
 	quota := c.quotaOfOwner(owner)
 	if err != nil || quota == nil {
@@ -154,7 +153,7 @@ func (c *precheck) openAccounts(after *pb.PrefixCheckCursor) error {
 		return err
 	}
 	c.owner = owner
-	c.ofOwner.limits = &record.Bucket{QuotaBytes: quota.QuotaBytes, QuotaObjects: quota.QuotaObjects}
+	c.ofOwner.limit = c.allowance().limit(amount{quota.QuotaObjects, quota.QuotaBytes})
 	c.ofOwner.used = c.loadOwnerUsage(owner).amount
 	c.ofOwner.used.add(creation.amount, 1)
 	return nil
@@ -203,7 +202,8 @@ func (c *precheck) tryObject(n named) error {
 			"a policy denies storing %s with the encryption that it has, so nothing was changed; copy it with an S3 client, which can change that",
 			protocol.Quote(n.name))
 	}
-	c.charge(c.tryWrite(c.writeOfCopy(p, name, n.object)), n.object.BlockCount > 0)
+	w := c.writeOfCopy(p, name, n.object)
+	c.charge(c.tryWrite(w), n.object.BlockCount > 0 && w.restores == removedContent{})
 	return nil
 }
 
@@ -223,7 +223,7 @@ func (c *precheck) charge(trial *applier, mayWait bool) {
 func (c *precheck) guardPeaks() error {
 	bucket := c.job.Copy.ToBucket
 	if l := c.ofBucket.findExcess(c.ofBucket.peak); l != nil {
-		quota, used, peak := l.of(quotaOf(c.ofBucket.limits)), l.of(c.ofBucket.used), l.of(c.ofBucket.peak)
+		quota, used, peak := l.of(quotaOf(c.bucketRow(bucket))), l.of(c.ofBucket.used), l.of(c.ofBucket.peak)
 		verb := "set"
 		if c.isAbsent(bucket) { // the quota has outlived it
 			verb = "create"
@@ -244,9 +244,9 @@ func (c *precheck) guardPeaks() error {
 	return nil
 }
 
-func newQuotaAccount(limits *record.Bucket, used amount, before *pb.UsageGrowth) quotaAccount {
+func newQuotaAccount(limit, used amount, before *pb.UsageGrowth) quotaAccount {
 	fromPB := func(x *pb.Amount) amount { return amount{x.GetObjects(), x.GetBytes()} }
-	return quotaAccount{limits: limits, used: used, growth: fromPB(before.GetSum()), peak: fromPB(before.GetPeak())}
+	return quotaAccount{limit: limit, used: used, growth: fromPB(before.GetSum()), peak: fromPB(before.GetPeak())}
 }
 
 func (q *quotaAccount) toPB() *pb.UsageGrowth {
@@ -254,13 +254,13 @@ func (q *quotaAccount) toPB() *pb.UsageGrowth {
 }
 
 func (q *quotaAccount) findExcess(growth amount) *quotaLimit {
-	return findExcess(q.limits, q.used, growth)
+	return findExcess(q.limit, q.used, growth)
 }
 
 // grow adds the change that one object makes. Space that it frees is not counted if it may come too late, or if the
 // usage is above the quota anyway.
 func (q *quotaAccount) grow(change amount, mayWait bool) {
-	if !hasQuota(q.limits) {
+	if q.limit == (amount{}) {
 		return
 	}
 	follow := func(growth, peak *uint64, change, used, quota uint64) {
@@ -270,6 +270,6 @@ func (q *quotaAccount) grow(change amount, mayWait bool) {
 			*peak = uint64(max(int64(*peak), int64(*growth)))
 		}
 	}
-	follow(&q.growth.bytes, &q.peak.bytes, change.bytes, q.used.bytes, q.limits.QuotaBytes)
-	follow(&q.growth.objects, &q.peak.objects, change.objects, q.used.objects, q.limits.QuotaObjects)
+	follow(&q.growth.bytes, &q.peak.bytes, change.bytes, q.used.bytes, q.limit.bytes)
+	follow(&q.growth.objects, &q.peak.objects, change.objects, q.used.objects, q.limit.objects)
 }

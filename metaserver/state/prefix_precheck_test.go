@@ -64,11 +64,17 @@ func TestPrecheckRefusesExactlyTheJobsThatFail(t *testing.T) {
 		default:
 			q = restoreCheck(at, &pb.Restore{KeepsNew: draw(2) == 0, Undo: []string{"", "undo"}[draw(2)]})
 		}
+		near := func(used uint64, more int) uint64 {
+			if q.Restore != nil { // It may take twice the quota.
+				return (used + uint64(more) + 1) / 2
+			}
+			return used + uint64(more)
+		}
 		if used := b.usageOf(q.ToBucket).Total; draw(2) == 0 {
-			b.mustApply(quotaCommand(q.ToBucket, used.GetBytes()+uint64(draw(25)), used.GetObjects()+uint64(draw(8))))
+			b.mustApply(quotaCommand(q.ToBucket, near(used.GetBytes(), draw(25)), near(used.GetObjects(), draw(8))))
 		} else {
 			sum := b.sumOfOwner("eve")
-			b.setLimit(identities.OwnerLimit("eve"), &pb.Limit{QuotaBytes: sum[0] + uint64(1+draw(25)), QuotaObjects: sum[1] + uint64(draw(8))})
+			b.setLimit(identities.OwnerLimit("eve"), &pb.Limit{QuotaBytes: near(sum[0], 1+draw(25)), QuotaObjects: near(sum[1], draw(8))})
 		}
 
 		_, foreseen := b.precheck(q, 1+draw(4))
@@ -91,7 +97,7 @@ func TestPrecheckRefusesExactlyTheJobsThatFail(t *testing.T) {
 }
 
 func TestPrecheckNamesTheQuotaThatFits(t *testing.T) {
-	c := newCopierAt(t, state.FeatureLevel, 3)
+	c := newCopierAt(t, 10, 3) // From level 11 on, this restore needs no space.
 	c.mustApply(createBucketCommand("docs", &pb.BucketChange{QuotaBytes: new(uint64(1000))}))
 	for i := range 5 {
 		c.mustApply(sizedCommit("docs", fmt.Sprint(i), 100))

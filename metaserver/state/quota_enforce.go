@@ -16,6 +16,7 @@ import (
 
 // A quota limits a bucket's bytes or its number of objects. A write is refused if it would both grow the bucket and
 // leave it above its quota. So a bucket within its quota stays within it, and one above a lowered quota never grows.
+// The only exception is a recovery (quota_recovery.go).
 
 // quotaKinds are the parts of usage that count for a quota.
 //
@@ -97,10 +98,11 @@ type write struct {
 	bucket, name string
 	size         uint64
 	imported     *record.Imported
-	// removes is a current object that the command also deletes. restores is the trash row that the command undeletes.
-	// Both may be nil.
-	removes  *pb.ObjectVersion
-	restores *record.Trashed
+	// removes is a current object that the command also deletes, or nil. restores has the content that the command moves
+	// back into the bucket, or is zero.
+	removes   *pb.ObjectVersion
+	restores  removedContent
+	allowance allowance
 	// returnsTo is the owner of the deleted bucket that the write recreates. jobOwner is the owner that has begun the
 	// job which writes. markerOwner is the owner in the object's metadata, which matters for a legacy bucket marker.
 	returnsTo, jobOwner, markerOwner string
@@ -132,15 +134,20 @@ func (a *applier) guardBucketQuota(w write, bucket string) error {
 	if !hasQuota(row) {
 		return nil
 	}
-	used := a.usageOf(bucket)
-	if bucket == w.bucket && findExcess(row, used.total(), amount{1, w.size}) == nil {
+	used, most := a.usageOf(bucket), w.allowance.limit(quotaOf(row))
+	if bucket == w.bucket && findExcess(most, used.total(), amount{1, w.size}) == nil {
 		return nil
 	}
 	growth := a.tryWrite(w).changeOf(bucket).total()
-	if limit := findExcess(row, used.total(), growth); limit != nil {
+	if limit := findExcess(most, used.total(), growth); limit != nil {
 		return a.refuseGrowth(*limit, bucket, row, used, growth)
 	}
 	return nil
+}
+
+// isUnderQuota reports whether a bucket or its owner has a quota.
+func (a *applier) isUnderQuota(bucket string) bool {
+	return hasQuota(a.bucketRow(bucket)) || a.quotaOfOwner(a.chargeOf(bucket).owner) != nil
 }
 
 // guardLatePart refuses a part whose multipart upload has ended, if a quota applies. Such a part is charged to no bucket.
@@ -153,14 +160,11 @@ func (a *applier) guardLatePart(q *pb.CommitRequest) error {
 	if id == "" || named != "" || a.bucketOfParts(id) != "" {
 		return nil
 	}
-	isLimited := func(bucket string) bool {
-		return hasQuota(a.bucketRow(bucket)) || a.quotaOfOwner(a.chargeOf(bucket).owner) != nil
-	}
 	buckets := a.asked.access.GetBuckets()
 	if q.InBucket != nil {
 		buckets = []string{q.InBucket.Bucket}
 	}
-	if slices.ContainsFunc(buckets, isLimited) {
+	if slices.ContainsFunc(buckets, a.isUnderQuota) {
 		return protocol.Errorf(protocol.NotFound, "the multipart upload %s was completed or aborted; start a new one", protocol.Quote(id))
 	}
 	return nil
@@ -183,9 +187,7 @@ func (a *applier) tryWrite(w write) *applier {
 	if a.err != nil {
 		return trial
 	}
-	if w.restores != nil {
-		trial.takeFromTrash(w.bucket, w.name, w.restores)
-	}
+	trial.takeRemoved(w.bucket, w.name, w.restores)
 	trial.placeObject(w.bucket, w.name, &record.Object{Size: w.size, Imported: w.imported}, trial.findObject(keyObject(w.bucket, w.name)), nil)
 	if r := w.removes; r != nil {
 		if removed := trial.findObject(keyObject(r.Bucket, r.Name)); removed != nil {
@@ -231,9 +233,9 @@ var quotaLimits = []quotaLimit{
 func quotaOf(row *record.Bucket) amount { return amount{row.QuotaObjects, row.QuotaBytes} }
 
 // findExcess returns the limit that growth would exceed, or nil.
-func findExcess(row *record.Bucket, used, growth amount) *quotaLimit {
+func findExcess(quota, used, growth amount) *quotaLimit {
 	for _, l := range quotaLimits {
-		if exceeds(l.of(quotaOf(row)), l.of(used), l.of(growth)) {
+		if exceeds(l.of(quota), l.of(used), l.of(growth)) {
 			return new(l)
 		}
 	}

@@ -70,6 +70,10 @@ func (a *applier) guardOwnerQuota(w write, bucket string) error {
 	if err != nil || quota == nil {
 		return err
 	}
+	if w.allowance != withinQuota {
+		limit := w.allowance.limit(amount{quota.QuotaObjects, quota.QuotaBytes})
+		quota = &pb.Limit{QuotaObjects: limit.objects, QuotaBytes: limit.bytes, QuotaBuckets: quota.QuotaBuckets}
+	}
 	most := growth
 	if most.amount.add(amount{1, w.size}, 1); bucket == w.bucket && a.guardOwnerGrowth(owner, quota, most) == nil {
 		return nil

@@ -55,7 +55,7 @@ func (a *applier) undeleteObject(q *pb.UndeleteRequest) *record.Result {
 	if err := a.guardKeptID(q, object, deleted); err != nil {
 		return a.refuseWith(err)
 	}
-	w := write{bucket: q.Bucket, name: q.Name, size: object.Size, restores: trashed, markerOwner: oldOwner(object)}
+	w := write{bucket: q.Bucket, name: q.Name, size: object.Size, restores: removedContent{trashed: trashed}, markerOwner: oldOwner(object)}
 	if w.returnsTo = a.findFormerOwner(q.Bucket, trashed); deleted != nil {
 		w.returnsTo = BucketOwner(deleted.Row)
 	}

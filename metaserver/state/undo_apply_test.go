@@ -360,7 +360,7 @@ func TestUndoUnderObjectLockOnlyAddsVersions(t *testing.T) {
 	}
 }
 
-func TestUndoUnderAFullQuota(t *testing.T) {
+func TestUndoBeyondTwiceTheQuota(t *testing.T) {
 	u := newUndoTest(t, withVersions)
 	u.put("desk", "a", "12345")
 	u.put("desk", "honest", "1")
@@ -372,14 +372,14 @@ func TestUndoUnderAFullQuota(t *testing.T) {
 		_, err := state.PrecheckJob(u.table, q, nil, u.nowMs, 100)
 		return err
 	}
-	u.send("operator", quotaCommand("docs", 14, 0))
+	u.send("operator", quotaCommand("docs", 7, 0))
 	if err := check(); protocol.KindOf(err) != protocol.QuotaExceeded {
 		t.Fatalf("the check gives %v", err)
 	}
 	if j := u.undo(at, "a RESTORE", "laptop"); j.Copy.Failed != 1 || protocol.Kind(j.Copy.Failures[0].Kind) != protocol.QuotaExceeded {
 		t.Fatalf("the job is %v", j)
 	}
-	u.send("operator", quotaCommand("docs", 15, 0))
+	u.send("operator", quotaCommand("docs", 8, 0))
 	if err := check(); err != nil {
 		t.Fatal(err)
 	}

@@ -356,7 +356,9 @@ type Restore struct {
 	// Makes it an undo, which takes back only the last changes of these senders. Each is an id or a name, as in SenderName.
 	Who []string `protobuf:"bytes,1400,rep,name=who,proto3" json:"who,omitempty"`
 	// A name that the bucket's owner does not have may be of any owner. The metaserver sets it, for operators.
-	AnyOwner      bool `protobuf:"varint,1401,opt,name=any_owner,json=anyOwner,proto3" json:"any_owner,omitempty"`
+	AnyOwner bool `protobuf:"varint,1401,opt,name=any_owner,json=anyOwner,proto3" json:"any_owner,omitempty"`
+	// From feature level 11 on: no quota limits the job. The metaserver sets it, for operators.
+	ByOperator    bool `protobuf:"varint,1500,opt,name=by_operator,json=byOperator,proto3" json:"by_operator,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -415,6 +417,13 @@ func (x *Restore) GetWho() []string {
 func (x *Restore) GetAnyOwner() bool {
 	if x != nil {
 		return x.AnyOwner
+	}
+	return false
+}
+
+func (x *Restore) GetByOperator() bool {
+	if x != nil {
+		return x.ByOperator
 	}
 	return false
 }
@@ -949,14 +958,16 @@ const file_wire_snapshot_proto_rawDesc = "" +
 	"\x02at\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\x02at\x12\x1b\n" +
 	"\tto_bucket\x18\x05 \x01(\tR\btoBucket\x12\x1b\n" +
 	"\tto_prefix\x18\x06 \x01(\tR\btoPrefix\x12,\n" +
-	"\arestore\x18\a \x01(\v2\x12.ashlar.v1.RestoreR\arestore\"k\n" +
+	"\arestore\x18\a \x01(\v2\x12.ashlar.v1.RestoreR\arestore\"\x8d\x01\n" +
 	"\aRestore\x12\x1b\n" +
 	"\tkeeps_new\x18\x01 \x01(\bR\bkeepsNew\x12\x12\n" +
 	"\x04undo\x18\x02 \x01(\tR\x04undo\x12\x11\n" +
 	"\x03who\x18\xf8\n" +
 	" \x03(\tR\x03who\x12\x1c\n" +
 	"\tany_owner\x18\xf9\n" +
-	" \x01(\bR\banyOwner\"\x8c\x01\n" +
+	" \x01(\bR\banyOwner\x12 \n" +
+	"\vby_operator\x18\xdc\v \x01(\bR\n" +
+	"byOperator\"\x8c\x01\n" +
 	"\x15SnapshotCreateRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x12\n" +

@@ -337,6 +337,18 @@ func (m *Restore) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ByOperator {
+		i--
+		if m.ByOperator {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x5d
+		i--
+		dAtA[i] = 0xe0
+	}
 	if m.AnyOwner {
 		i--
 		if m.AnyOwner {
@@ -990,6 +1002,9 @@ func (m *Restore) SizeVT() (n int) {
 		}
 	}
 	if m.AnyOwner {
+		n += 3
+	}
+	if m.ByOperator {
 		n += 3
 	}
 	n += len(m.unknownFields)
@@ -2142,6 +2157,26 @@ func (m *Restore) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				}
 			}
 			m.AnyOwner = bool(v != 0)
+		case 1500:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ByOperator", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.ByOperator = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -44,7 +44,7 @@ func TestRestorePreviewCountsToTheEnd(t *testing.T) {
 	s.finishScan(findAll(last, `data-address="([^"]*)"`)[0]).Expect(200, "0 to restore 0 to delete 100 unchanged").ExpectNo("new/")
 }
 
-func TestRestoreThatCannotFitIsRefused(t *testing.T) {
+func TestOnlyAnOperatorRestoresBeyondTwiceTheQuota(t *testing.T) {
 	t.Parallel()
 	s := openSite(t, "docs", client.BucketChange{Versioning: client.VersioningEnabled, ObjectLock: true})
 	s.put("a", "then", client.WithLock(client.LockChange{LegalHold: new(true)}))
@@ -52,18 +52,17 @@ func TestRestoreThatCannotFitIsRefused(t *testing.T) {
 	s.snapshot("monday")
 	s.put("a", "now")
 	s.put("b", "now")
-	s.setQuota(18)
-	address := s.url("/restore", "at", "monday")
-	if p := s.Get(address).Expect(200, "2 to restore", "cannot start", "--quota 22B", "legal hold of 1 object"); !strings.Contains(p.Body, disabledRestore) {
+	s.setQuota(10)
+	address, tenant := s.url("/restore", "at", "monday"), s.as("all,history,configure:docs")
+	if p := tenant.Get(address).Expect(200, "2 to restore", "cannot start", "--quota 22B"); !strings.Contains(p.Body, disabledRestore) {
 		t.Error("Restore is enabled although it cannot fit")
 	}
-	s.Post(address, "confirm", "docs").Expect(403, "nothing was changed")
+	tenant.Post(address, "confirm", "docs").Expect(403, "nothing was changed")
 	s.expect("a", "now", "b", "now")
 	s.Get(s.url("/snapshots")).ExpectNo("before-restore")
 
-	s.setQuota(22)
 	s.as("read,list,history:docs").Get(address).Expect(200, "2 to restore", "cannot start")
-	s.Get(address).ExpectNo("cannot start", disabledRestore)
+	s.Get(address).Expect(200, "legal hold of 1 object").ExpectNo("cannot start", disabledRestore)
 	s.Post(address, "confirm", "docs").Expect(200)
 	s.awaitJobs()
 	s.expect("a", "then", "b", "then")
@@ -71,12 +70,12 @@ func TestRestoreThatCannotFitIsRefused(t *testing.T) {
 
 func TestRestoreKeepsItsMomentInASnapshot(t *testing.T) {
 	t.Parallel()
-	s := openSite(t, "docs", withHistory)
+	s := openSite(t, "docs", client.BucketChange{TrashKeep: withHistory.TrashKeep, Versioning: client.VersioningEnabled})
 	at := s.put("a", "then").Version
 	s.put("a", "now")
 	address, kept := s.url("/restore", "at", at.String()), "at-"+at.String()
-	s.setQuota(7)
-	s.Post(address, "confirm", "docs").Expect(403, "nothing was changed")
+	s.setQuota(3)
+	s.as("all,history,configure,purge:docs").Post(address, "confirm", "docs").Expect(403, "nothing was changed")
 	s.Get(s.url("/snapshots")).ExpectNo(kept)
 	wasTaken := false
 	for row, err := range s.Client.Audit(t.Context(), client.AuditFilter{Bucket: "docs"}) {

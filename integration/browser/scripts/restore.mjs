@@ -37,12 +37,9 @@ async function meetQuota(tab) {
   await tab.see("So far:");
   assert.ok(await tab.button("Restore").isDisabled(), "Restore is enabled while the preview counts");
   await awaitCounts(tab, ["10,000 to restore", "20,000 to delete", "90,000 unchanged"]);
-  assert.ok(await tab.button("Restore").isDisabled(), "Restore is enabled although it cannot fit");
+  assert.ok(await tab.button("Restore").isEnabled(), "the quota refuses an operator's restore");
   await inspect(tab);
-  await keepPicture(tab, "restore-refused");
-  const advice = await tab.page.locator("#refusal code").innerText();
-  assert.equal(advice, "ashlar bucket set photos --quota-objects 130000");
-  await ashlar(...advice.split(" ").slice(1));
+  await keepPicture(tab, "restore");
 }
 
 async function restore(tab) {

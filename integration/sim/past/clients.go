@@ -43,6 +43,9 @@ func (w *world) act() {
 		}
 	case n < 76:
 		w.setTrash(bucket, w.chance(0.6))
+		if w.m.Level() == state.FeatureLevel {
+			w.setAmpleQuota(bucket)
+		}
 	case n < 78:
 		w.emptyTrash(bucket)
 	case n < 82:
@@ -185,6 +188,12 @@ func (w *world) emptyTrash(bucket string) {
 		}}})
 		w.coverFrom(w.m.Version(), bucket)
 	}
+}
+
+// setAmpleQuota refuses no write, but makes restores move content instead of copying it.
+func (w *world) setAmpleQuota(bucket string) {
+	change := &pb.BucketChange{QuotaObjects: new(uint64(1 << 40))}
+	w.apply(&record.Command{Body: &record.Command_UpdateBucket{UpdateBucket: &pb.BucketUpdateRequest{Bucket: bucket, Change: change}}})
 }
 
 func (w *world) createSnapshot(bucket string) {

@@ -67,6 +67,9 @@ func RunUndo(seed uint64, open seeded.Open) seeded.Result {
 	}
 	w.onlyExpires = w.losesVersions && seed/6%2 == 1
 	w.beginUndos()
+	if w.hasTrash && seed/6%2 == 1 {
+		w.setAmpleQuota(w.bucket)
+	}
 	for step := 0; step < undoSteps && w.Failure == ""; step++ {
 		switch n := w.rng.IntN(100); {
 		case n < 12:

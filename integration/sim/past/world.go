@@ -149,6 +149,9 @@ func (w *world) apply(c *record.Command) *record.Result {
 	}
 	c = &record.Command{Body: c.Body, NowUnixMs: w.now + w.skew, LedTerm: w.term, LedMs: uint64(w.now - w.ledFrom), ForKey: w.forKey}
 	before := w.m.Version()
+	if c.GetCopyPrefixStep() != nil {
+		defer w.countMovedContent(w.cluster().Counters)
+	}
 	r := w.Apply(w.m, w.term, w.now-epoch, c)
 	if r == nil {
 		return &record.Result{Kind: uint32(protocol.Internal)}
@@ -165,6 +168,17 @@ func (w *world) apply(c *record.Command) *record.Result {
 		w.checkSchedule(q.Bucket)
 	}
 	return r
+}
+
+// countMovedContent notes whether the step of a job has taken content out of the trash or a snapshot.
+func (w *world) countMovedContent(before *pb.Counters) {
+	after := w.cluster().Counters
+	if after.TrashObjects < before.TrashObjects {
+		w.Counts["moved out of the trash"]++
+	}
+	if after.SnapshotObjects < before.SnapshotObjects {
+		w.Counts["moved out of a snapshot"]++
+	}
 }
 
 func (w *world) upgrade() {

@@ -35,7 +35,7 @@ func snapshotRestoreCommand(a *app.App) *cobra.Command {
 			"undo it. In a bucket with versioning or object lock, it only adds versions and delete markers.\n\n" +
 			"A deleted bucket comes back while its trash covers MOMENT: with its owner, its settings, and the\n" +
 			"versions that it had then, with their ids and dates.\n\n" +
-			"A restore that does not fit into a quota is refused before it changes anything.\n" +
+			"A restore may exceed a quota. Only an operator's may take the usage above twice the quota.\n" +
 			"The cluster does the work as a job (`ashlar job list`), and not all objects change at the same moment.\n" +
 			"Objects that are written after the job began stay. Ctrl-C cancels the job, and prints the command\n" +
 			"that restores the rest. For one object, use `ashlar cp --at`.\n\n" + cmdutil.MomentHelp + "\n" +
