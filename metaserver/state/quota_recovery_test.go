@@ -135,3 +135,16 @@ func TestQuotaRefusesARecoveryAtLevel10(t *testing.T) {
 	u.restore(at, &pb.Restore{})
 	u.wantUsage("docs", "current 1/3, trash 1/3")
 }
+
+// A replica of release 0.10 does not know the field, and must store the same row.
+func TestNoJobNamesAnOperatorAtLevel10(t *testing.T) {
+	u := &undoTest{machine: newMachine(t), history: withTrash, nowMs: 1_700_000_000_000}
+	u.begin(10)
+	u.put("desk", "a", "123")
+	at := u.now()
+	u.remove("laptop", "a")
+	begun := u.send("operator", restoreCommand("docs", "", at, &pb.Restore{ByOperator: true}))
+	if j, _ := u.finish(begun.Version, 2); j.Copy.GetRestore() == nil || j.Copy.Restore.ByOperator {
+		t.Errorf("the job is %v", j)
+	}
+}

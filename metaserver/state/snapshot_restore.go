@@ -82,7 +82,8 @@ func (a *applier) guardSourceMoment(bucket string, at protocol.Version) error {
 func (a *applier) newPastJob(q *pb.CopyPastRequest) (*record.PrefixJob, error) {
 	to := &pb.PrefixCopy{ToBucket: q.ToBucket, ToPrefix: q.ToPrefix, At: VersionToPB(VersionFromPB(q.At)), PastBucket: q.Bucket}
 	if q.Restore != nil {
-		to.Restore = &pb.Restore{KeepsNew: q.Restore.KeepsNew, Undo: q.Restore.Undo, ByOperator: q.Restore.ByOperator}
+		to.Restore = &pb.Restore{KeepsNew: q.Restore.KeepsNew, Undo: q.Restore.Undo}
+		to.Restore.ByOperator = q.Restore.ByOperator && a.level() >= recoveryLevel // An older release would not store it.
 	}
 	job := &record.PrefixJob{Bucket: q.Bucket, Prefix: q.Prefix, Copy: to}
 	if isUndo(q.Restore) {
