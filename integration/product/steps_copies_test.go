@@ -124,6 +124,9 @@ func restoreSnapshot(w *world) bool {
 		case was == nil && is != nil:
 			b.delete(name)
 		case was != nil && (!is.isCopyOf(was) || is.Tags != was.Tags): // a restore also removes tags
+			if w.limits[b.owner] > 0 { // Under a quota, the object may leave the trash, so steps use only later ones.
+				delete(b.trash, name)
+			}
 			b.putCopy(name, was)
 		}
 	}
