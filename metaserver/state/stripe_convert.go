@@ -100,10 +100,15 @@ func (a *applier) convertChanged(row *record.Bucket, q *record.PutBucket) {
 	isConverting := a.hasConversions() && a.load(keyConversion(q.Bucket), running)
 	// A conversion of the gateways' bucket would take the erasure code from the parts of multipart uploads.
 	isAsked := a.level() >= LowersCopiesLevel && (from != to || q.MayWeaken) && q.Bucket != protocol.GatewayBucket
+	keepsConsent := running.MayWeaken && (from == to || !a.m.enforces(ConsentEndsWithItsTarget))
+	mayWeaken := q.MayWeaken || keepsConsent
 	switch {
+	case isAsked && from != to: // The bucket's row changes, and takes the command's version.
+		if isConverting || a.findConvertedRow(q.Bucket, nil) != nil {
+			a.store(keyConversion(q.Bucket), &record.Conversion{MayWeaken: mayWeaken})
+		}
 	case isAsked, q.Convert && len(a.cluster.Codes) > 0, from != to && isConverting:
-		keepsConsent := from == to || !a.m.enforces(ConsentEndsWithItsTarget)
-		a.beginConversion(q.Bucket, q.MayWeaken || running.MayWeaken && keepsConsent)
+		a.beginConversion(q.Bucket, mayWeaken)
 	case a.addsCopies(from, to) && q.Bucket != protocol.GatewayBucket && a.findConvertedRow(q.Bucket, nil) != nil:
 		a.askForPass(q.Bucket)
 	}

@@ -169,7 +169,7 @@ func (b *convertingBed) changeBucket(bucket string) {
 	}}})
 	hasBlocks := slices.ContainsFunc(slices.Collect(maps.Values(b.readOwners())), func(o owner) bool { return o.bucket == bucket })
 	switch isSame := before.Redundancy == copies && before.Code == uint32(code); {
-	case !hasBlocks: // An empty bucket begins no conversion, and keeps one that runs.
+	case !hasBlocks: // An empty bucket begins no conversion, but one may still run.
 		b.mayWeaken[bucket], b.mustWeaken[bucket] = b.mayWeaken[bucket] || hasConsent, false
 	case hasConsent || !isSame:
 		b.mayWeaken[bucket], b.mustWeaken[bucket] = hasConsent, hasConsent

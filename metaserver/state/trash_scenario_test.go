@@ -23,7 +23,7 @@ func (s *scenario) trashVerbs() map[string]func(*arguments) *record.Command {
 			return &record.Command{Body: &record.Command_PutBucket{PutBucket: q}}
 		},
 		"convert": func(a *arguments) *record.Command { return convertStepCommand(parseBucket(a), state.MaxBatch) },
-		"count": func(a *arguments) *record.Command { return countUsageCommand(uint32(a.number("rows", 1))) },
+		"count":   func(a *arguments) *record.Command { return countUsageCommand(uint32(a.number("rows", 1))) },
 		"quota": func(a *arguments) *record.Command {
 			return quotaCommand(parseBucket(a), a.number("bytes", 0), a.number("objects", 0))
 		},
