@@ -56,6 +56,28 @@ func TestTheUpgradeTakesNoCopies(t *testing.T) {
 	b.expectAsked("the object from before", blocks, 0)
 }
 
+func TestAnObjectThatWasLeftDoesNotFallBelowItsBucket(t *testing.T) {
+	const twoOne = 2<<8 | 1
+	for name, c := range map[string]struct{ before, object, bucket, after uint32 }{
+		"a fall passes the bucket's code": {3, 0, twoOne, 1},
+		"a rise passes the object's code": {1, twoOne, 0, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b, blocks := newReplicatedBed(t, state.LowersCopiesLevel), madeUpBlocks("a", 1)
+			b.setClusterCopies(c.before)
+			b.ask(&record.PutBucket{Code: c.object, AcceptZoneLoss: true})
+			b.put("a", blocks)
+			b.ask(&record.PutBucket{Code: c.bucket, AcceptZoneLoss: true})
+			b.finishConversion(1)
+			b.expectAsked("without consent, the object", blocks, c.object)
+			b.setClusterCopies(c.after)
+			b.finishSearch(1)
+			b.finishConversion(1)
+			b.expectAsked("the object", blocks, c.bucket)
+		})
+	}
+}
+
 func TestABlockKnowsWhetherItHasLostItsRedundancy(t *testing.T) {
 	b, blocks := newReplicatedBed(t, 11), madeUpBlocks("a", 1)
 	expect := func(when string, copies int, want bool) {

@@ -1,14 +1,19 @@
 package state
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // Objects can fall below their bucket's replication factor although the bucket does not change: when the cluster's
 // factor changes, and the object or its bucket follows it but the other does not. A factor that was raised below feature
 // level 10 has left such objects too. A cluster may have more buckets than one log entry can touch, so a search visits
-// them in steps, and begins a conversion (stripe_convert.go) of each that may have such objects.
+// them in steps, and begins a conversion (stripe_convert.go) of each that may have such objects. From feature level 11
+// on, the object or its bucket may also have an erasure code, because a conversion without consent leaves such objects.
 //
 // The search is stored as the conversion of the bucket with the empty name. Its cursor is the last bucket that it has
 // visited.
@@ -38,13 +43,14 @@ func (a *applier) mayLeaveObjectsBehind(before *record.Settings) bool {
 		return a.cluster.AskedRedundancies != 0
 	}
 	was, is := before.Redundancy, a.cluster.Settings.Redundancy
-	// A rise passes objects with a factor of their own, whose bucket may follow the cluster's.
+	// A rise passes objects with a factor or a code of their own, whose bucket may follow the cluster's.
 	for copies := was; copies < is; copies++ {
-		if a.cluster.Counters.ReferencesByRedundancy[copies] > 0 {
+		passesCode := a.level() >= LowersCopiesLevel && slices.ContainsFunc(a.cluster.Codes, func(use *pb.CodeUse) bool { return WorthOf(use.Code) == copies })
+		if passesCode || a.cluster.Counters.ReferencesByRedundancy[copies] > 0 {
 			return true
 		}
 	}
-	// A fall passes buckets with a factor of their own, whose objects may follow the cluster's.
+	// A fall passes buckets with a factor or a code of their own, whose objects may follow the cluster's.
 	for copies := was; copies > is; copies-- {
 		if a.cluster.AskedRedundancies>>copies&1 == 1 {
 			return true
@@ -87,12 +93,22 @@ func (a *applier) findBucketAfter(last string) (next string) {
 	return next
 }
 
-// hasReferencesBelow reports whether any reference in the cluster asks for fewer copies than this redundancy.
+// hasReferencesBelow reports whether any reference in the cluster may ask for less than this redundancy.
 func (a *applier) hasReferencesBelow(redundancy uint32) bool {
 	for copies, count := range a.cluster.Counters.ReferencesByRedundancy {
-		if count > 0 && a.addsCopies(uint32(copies), redundancy) {
+		if count > 0 && a.strengthens(uint32(copies), redundancy) {
 			return true
 		}
 	}
-	return false
+	return slices.ContainsFunc(a.cluster.Codes, func(use *pb.CodeUse) bool { return a.strengthens(use.Code, redundancy) })
+}
+
+// strengthens reports whether the redundancy to survives more failures than from at present. Below LowersCopiesLevel, it
+// compares only replication factors.
+func (a *applier) strengthens(from, to uint32) bool {
+	if a.level() < LowersCopiesLevel {
+		return a.addsCopies(from, to)
+	}
+	clusters := a.cluster.Settings.Redundancy
+	return WorthOf(cmp.Or(to, clusters)) > WorthOf(cmp.Or(from, clusters))
 }
