@@ -35,11 +35,27 @@ func (p *planner) keepsCopiesUntilCoded(b *record.Block, s *state.Standing) bool
 }
 
 // keepCopies raises the replication factor of such a block to what its code is worth, so that the rebalancing scan need not
-// wait for the coding. That is not possible in a stripe under construction, which will be sealed soon.
+// wait for the coding. The log would ignore that while the block's stripes keep it from joining another.
 func (p *planner) keepCopies(w state.DueWork, b *record.Block) verdict {
-	if slices.ContainsFunc(b.Stripes, isFormingLink) {
-		p.addWaiting(state.ClassMove, w.Lane, 1, "their stripes to be sealed")
+	if len(b.Stripes) > 0 && !state.CanJoinStripe(b, state.BlockCode(b)) {
+		p.addWaiting(state.ClassMove, w.Lane, 1, "their stripes to be sealed or dissolved")
 		return blocked
 	}
 	return p.leaveOver(w.Hash, b)
+}
+
+// leaveOverBeforeDissolving does the same for the blocks that were converted back to an erasure code after their stripe
+// had begun to end. It reports whether the stripe must stay, because they would have only the cluster's factor without it.
+func (p *planner) leaveOverBeforeDissolving(s *stripe) (stays bool) {
+	for at, b := range p.blocksOf(s)[:s.code.Data()] {
+		switch {
+		case p.redundancy(b) >= int(state.CopiesUntilCoded(b)):
+		case len(b.Stripes) == 1:
+			p.leaveOver(s.hashAt(at), b)
+			stays = true
+		case slices.ContainsFunc(b.Stripes, isFormingLink):
+			stays = true
+		}
+	}
+	return stays
 }

@@ -51,7 +51,9 @@ func (c *coder) dissolveStripe(w state.DueWork) (verdict, error) {
 	case s == nil:
 		return acted, c.failed
 	case c.mayDissolve(s):
-		return addStripe(&c.dissolves, s.id), nil
+		if stays := c.leaveOverBeforeDissolving(s); !stays {
+			return addStripe(&c.dissolves, s.id), nil
+		}
 	}
 	c.addWaiting(w.Class, w.Lane, 1, "their blocks to have enough copies, or a new stripe that is whole")
 	return blocked, c.failed
