@@ -52,10 +52,13 @@ func newBed(t *testing.T, level, copies uint32, sizes ...uint64) *bed {
 	for i := range uint64(bucketSize) {
 		h, version := protocol.HashOf(fmt.Append(nil, i)), b.machine.Version()
 		q := &pb.CommitRequest{Bucket: "docs", Name: h.String(), Size: mib, Blocks: &pb.Blocks{Hashes: h[:], PlainSizes: []uint32{mib}, StoredSizes: []uint32{mib}}}
-		for _, node := range placing.WantedFor(h[:], copies) {
+		holders := placing.WantedFor(h[:], copies)
+		if copies == 1 { // With equal shares, the free space does not depend on the hashes.
+			holders = []uint32{uint32(i)%uint32(len(sizes)) + 1}
+		}
+		for _, node := range holders {
 			q.Claims = append(q.Claims, &pb.Claim{
-				Node: node, Incarnation: placing.Nodes[node-1].Incarnation, Disk: placing.Nodes[node-1].Disks[0].Number, Ack: i + 1,
-				Generation: version.Generation, Counter: version.Counter,
+				Node: node, Incarnation: placing.Nodes[node-1].Incarnation, Generation: version.Generation, Counter: version.Counter,
 			})
 		}
 		b.apply(&record.Command{Body: &record.Command_Commit{Commit: q}})
