@@ -45,6 +45,9 @@ type change struct {
 
 // PlanBucket plans a command for the objects that its bucket has, and refuses it if it does not fit or lacks consent.
 func (p *Planner) PlanBucket(q *record.PutBucket) (*pb.RedundancyPlan, error) {
+	if err := state.Validate(&record.Command{Body: &record.Command_PutBucket{PutBucket: q}}); err != nil {
+		return nil, err
+	}
 	row, errRow := state.BucketRow(p.r, q.Bucket)
 	usage, errUsage := state.BucketUsage(p.r, &pb.UsageRequest{Bucket: q.Bucket})
 	clusters := p.placing.Redundancy

@@ -127,6 +127,8 @@ func TestPlansOfABucket(t *testing.T) {
 		"a weaker code":       {10, 0, []uint64{100, 100, 100}, &record.PutBucket{Code: 2<<8 | 1}, protocol.PreconditionFailed, "frees about 90 MiB"},
 		"a code as strong":    {11, 0, slices.Repeat([]uint64{100}, 6), &record.PutBucket{Code: fourTwo}, 0, "to the erasure code 4+2"},
 		"too few nodes":       {11, 0, []uint64{100, 100, 100}, &record.PutBucket{Code: fourTwo}, protocol.PreconditionFailed, "needs 6 nodes"},
+		"no factor":           {11, 0, []uint64{100, 100, 100}, &record.PutBucket{Redundancy: 6}, protocol.InvalidArgument, "must be 1 to 5"},
+		"no code":             {11, 0, []uint64{100, 100, 100}, &record.PutBucket{Code: 3}, protocol.InvalidArgument, "data blocks"},
 		"more than the nodes": {11, 5, []uint64{100, 100, 100}, &record.PutBucket{Redundancy: 3}, 0, "of 2 nodes now, and of 2 nodes afterwards"},
 	} {
 		c.to.Bucket = "docs"
