@@ -134,7 +134,8 @@ func (h history) run(t *testing.T) (result seeded.Result) {
 		c := &changes{world: &world{shape: s, t: t, begun: time.Now()}, history: h}
 		c.result.Counts = map[string]int{}
 		c.fill()
-		c.afterEntry, c.stopLeader = c.checkEntry, c.lead()
+		c.afterEntry = c.checkEntry
+		c.stopLeader = c.lead()
 		for _, s := range h.steps {
 			c.take(s)
 			<-time.After(s.wait)
@@ -235,7 +236,7 @@ func (c *changes) take(s step) {
 		c.stopLeader = c.lead()
 	case loseNode:
 		c.stopLeader()
-		c.all[s.at].isLost = true
+		c.all[s.at].isLost.Store(true)
 		c.stopLeader = c.lead()
 	}
 }
@@ -272,7 +273,7 @@ func (c *changes) checkEntry(command *record.Command) {
 		b, _, errRow := state.BlockRow(c.table, h)
 		strength, err := state.Strength(c.table, cluster, b)
 		c.result.Require(cmp.Or(errRow, err))
-		if strength < min(c.strength[i], c.least[i]) {
+		if strength+c.countLostCopiesIn(command.GetDrop(), h) < min(c.strength[i], c.least[i]) {
 			c.result.Fail("redundancy", "%T takes block %d from %d to %d, and it must keep %d: %v", command.Body, i, c.strength[i], strength, c.least[i], b)
 		}
 		c.strength[i] = strength
@@ -281,6 +282,17 @@ func (c *changes) checkEntry(command *record.Command) {
 		}
 	}
 	c.checkSpace()
+}
+
+// countLostCopiesIn counts the copies of a block that a command drops from lost nodes. The log has counted them until
+// then, but they protect nothing.
+func (c *changes) countLostCopiesIn(drop *record.Drop, h protocol.Hash) (count int) {
+	for _, item := range drop.GetItems() {
+		if protocol.Hash(item.Hash) == h && c.all[item.Node-1].isLost.Load() {
+			count++
+		}
+	}
+	return count
 }
 
 // isSettled reports whether a block asks for what its bucket has, and has exactly the files of that redundancy.
@@ -306,7 +318,7 @@ func (c *changes) checkSpace() {
 	for _, h := range c.hashes {
 		b, _, err := state.BlockRow(c.table, h)
 		c.result.Require(err)
-		working := slices.DeleteFunc(slices.Clone(b.Copies), func(held *record.Held) bool { return c.all[held.Node-1].isLost })
+		working := slices.DeleteFunc(slices.Clone(b.Copies), func(held *record.Held) bool { return c.all[held.Node-1].isLost.Load() })
 		c.hadLastCopy = c.hadLastCopy || len(working) < len(b.Copies) && len(working) <= 1
 	}
 	for _, n := range c.all {
@@ -334,7 +346,7 @@ func (c *changes) checkEnd() {
 	switch unconverted := c.findUnconverted(); {
 	case unconverted == "":
 		c.count("converted all")
-	case slices.ContainsFunc(c.all, func(n *node) bool { return n.isLost }):
+	case slices.ContainsFunc(c.all, func(n *node) bool { return n.isLost.Load() }):
 	case slices.ContainsFunc(c.all, func(n *node) bool { return !c.hasSpaceOn(n) }):
 		c.count("waits for space")
 	default:

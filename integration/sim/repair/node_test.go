@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -40,7 +41,7 @@ type node struct {
 	store  *store.Store
 	config orders.Config
 	worker *orders.Worker
-	isLost bool
+	isLost atomic.Bool
 }
 
 // link carries the bytes that a node receives, for all its connections.
@@ -120,7 +121,7 @@ func (n *node) start(capacity uint64) {
 // serve sends blocks through the link of the node that asks for them.
 func (n *node) serve(conn net.Conn, to *link) {
 	defer conn.Close()
-	for requests := bufio.NewReader(conn); !n.isLost; {
+	for requests := bufio.NewReader(conn); !n.isLost.Load(); {
 		var req fasthttp.Request
 		if req.Read(requests) != nil {
 			return
@@ -168,7 +169,7 @@ var errLost = protocol.Errorf(protocol.Unavailable, "the node is lost")
 
 func (w *world) ping(_ context.Context, address string) (*pb.BlockserverStatus, error) {
 	n := w.nodeAt(address)
-	if n.isLost {
+	if n.isLost.Load() {
 		return nil, errLost
 	}
 	d := n.store.Disk(0)
@@ -181,7 +182,7 @@ func (w *world) ping(_ context.Context, address string) (*pb.BlockserverStatus, 
 // SendOrders implements dispatch.Nodes. As over HTTP, the node's request ends with its response, or with the leader's patience.
 func (w *world) SendOrders(ctx context.Context, address string, q *pb.OrdersRequest) (*pb.OrdersAnswer, error) {
 	n := w.nodeAt(address)
-	if n.isLost {
+	if n.isLost.Load() {
 		return nil, errLost
 	}
 	q = proto.CloneOf(q)

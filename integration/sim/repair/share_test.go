@@ -26,7 +26,7 @@ func TestRepairLeavesHalfOfAThinLinkToClients(t *testing.T) {
 			w := &world{shape: s, t: t, begun: time.Now()}
 			w.result.Counts = map[string]int{}
 			w.build(1)
-			w.all[0].isLost = true
+			w.all[0].isLost.Store(true)
 			if c.hasClients {
 				go w.sendRequests(5 * time.Second)
 			}
@@ -52,7 +52,7 @@ func TestRepairDoesNotTakeASlowDiskForAThinLink(t *testing.T) {
 		w := &world{shape: s, t: t, begun: time.Now(), readTime: 300 * time.Millisecond}
 		w.result.Counts = map[string]int{}
 		w.build(1)
-		w.all[0].isLost = true
+		w.all[0].isLost.Store(true)
 		go w.sendRequests(5 * time.Second)
 		w.repair()
 		if w.result.Failure != "" {

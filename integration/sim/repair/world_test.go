@@ -84,7 +84,7 @@ func run(t *testing.T, seed uint64, m mutant) (result seeded.Result) {
 		w.result.Counts = map[string]int{}
 		w.build(seed)
 		for _, at := range rng.Perm(w.nodes)[:w.lost] {
-			w.all[at].isLost = true
+			w.all[at].isLost.Store(true)
 		}
 		w.hadLastCopy = slices.ContainsFunc(w.hashes, func(h protocol.Hash) bool { return w.countCopies(h) == 1 })
 		w.repair()
@@ -217,7 +217,7 @@ func (w *world) findRepairable() string {
 		for _, n := range w.all {
 			d := n.store.Disk(0)
 			hasSpace := (d.Used+uint64(w.blockSize)+200)*100 < d.Capacity*percent
-			if count < copies && !n.isLost && hasSpace && !slices.Contains(w.listHolders(h), n.id) {
+			if count < copies && !n.isLost.Load() && hasSpace && !slices.Contains(w.listHolders(h), n.id) {
 				return fmt.Sprintf("block %s has %d copies, and node %d uses %d of %d bytes", h.Short(), count, n.id, d.Used, d.Capacity)
 			}
 		}
@@ -232,7 +232,7 @@ func (w *world) listHolders(h protocol.Hash) (ids []uint32) {
 	w.mu.Unlock()
 	w.must(err)
 	for _, c := range b.Copies {
-		if _, err := w.all[c.Node-1].store.Stat(h); err == nil && !w.all[c.Node-1].isLost {
+		if _, err := w.all[c.Node-1].store.Stat(h); err == nil && !w.all[c.Node-1].isLost.Load() {
 			ids = append(ids, c.Node)
 		}
 	}
