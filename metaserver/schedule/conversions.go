@@ -8,7 +8,7 @@ import (
 )
 
 // A change of redundancy adds before it drops, so no block falls below the lower of its old and new redundancy. The log
-// ensures that for what a block's record asks for. In two cases, the record asks for less than the block is about to get.
+// ensures that for what a block's record asks for. In these cases, the record asks for less than the block is about to get.
 
 const whyConversionKeepsCopies = "a running conversion may ask for the copies that would be dropped"
 
