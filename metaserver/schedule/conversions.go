@@ -5,6 +5,7 @@ import (
 
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // A change of redundancy adds before it drops, so no block falls below the lower of its old and new redundancy. The log
@@ -31,7 +32,9 @@ func (p *planner) awaitsConversion(b *record.Block) bool {
 // would lose working copies that its code is worth.
 func (p *planner) keepsCopiesUntilCoded(b *record.Block, s *state.Standing) bool {
 	dropsWorkingCopy := slices.ContainsFunc(s.Elsewhere, func(node uint32) bool { return !p.isAway(node) })
-	return dropsWorkingCopy && p.redundancy(b) < int(state.CopiesUntilCoded(b))
+	// A drain does not wait for a fourth copy.
+	hasFewCopies := p.redundancy(b) < protocol.DefaultRedundancy
+	return (dropsWorkingCopy || hasFewCopies) && p.redundancy(b) < int(state.CopiesUntilCoded(b))
 }
 
 // keepCopies raises the replication factor of such a block to what its code is worth, so that the rebalancing scan need not
