@@ -318,6 +318,8 @@ const (
 	CopyOwnsInline
 	// RecoveryMovesContent: under a quota, a restore or an undo moves content out of the trash or a snapshot, so it counts once.
 	RecoveryMovesContent
+	// RecoveryMovesOnlyIntact: while blocks may be lost, it copies the content instead, which notices a damaged object.
+	RecoveryMovesOnlyIntact
 	// RecoveryPassesQuota: a restore or an undo may exceed a quota.
 	RecoveryPassesQuota
 	// RecoveryIsBounded: only an operator's restore or undo takes the usage above twice the quota.

@@ -69,7 +69,8 @@ var ruleNames = [ruleEnd]string{
 	BornIsPrivate: "BornIsPrivate", SharedKeepsCopies: "SharedKeepsCopies", UncheckedIsPrivate: "UncheckedIsPrivate",
 	BornParityTwice: "BornParityTwice", DropNeedsSealed: "DropNeedsSealed",
 	WeakeningNeedsConsent: "WeakeningNeedsConsent", ConsentEndsWithItsTarget: "ConsentEndsWithItsTarget",
-	RecoveryMovesContent: "RecoveryMovesContent", RecoveryPassesQuota: "RecoveryPassesQuota", RecoveryIsBounded: "RecoveryIsBounded",
+	RecoveryMovesOnlyIntact: "RecoveryMovesOnlyIntact",
+	RecoveryMovesContent:    "RecoveryMovesContent", RecoveryPassesQuota: "RecoveryPassesQuota", RecoveryIsBounded: "RecoveryIsBounded",
 	CopyOwnsInline: "CopyOwnsInline", LossLeavesGap: "LossLeavesGap",
 	UndoNeedsLink: "UndoNeedsLink", UndoSparesTags: "UndoSparesTags", UndoSkipsUndone: "UndoSkipsUndone", UndoNoticesChange: "UndoNoticesChange",
 }

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"slices"
+
 	"github.com/ashlar/ashlar/metaserver/state/record"
 )
 
@@ -62,6 +64,10 @@ func (s *copyStep) findReusable(name string, source *record.Object) removedConte
 	if !s.isRecovery() || s.job.Copy.BucketReturn != nil || !s.isUnderQuota(bucket) || !s.m.enforces(RecoveryMovesContent) {
 		return removedContent{}
 	}
+	// Only a copy looks at each block, and a damaged object must not replace a healthy one.
+	if source.BlockCount > 0 && mayHaveLostBlocks(s.cluster) && s.m.enforces(RecoveryMovesOnlyIntact) {
+		return removedContent{}
+	}
 	trashed := &record.Trashed{}
 	if s.load(keyTrash(bucket, name, version), trashed) && !wasVersion(trashedObject(trashed)) {
 		return removedContent{trashed: trashed}
@@ -70,6 +76,12 @@ func (s *copyStep) findReusable(name string, source *record.Object) removedConte
 		return removedContent{pinned: span}
 	}
 	return removedContent{}
+}
+
+// mayHaveLostBlocks is false if every referenced block has a copy or a shard on a node that is not removed.
+func mayHaveLostBlocks(c *record.Cluster) bool {
+	isUncleaned := func(s *record.Suspect) bool { return isRemoved(c, s.Node) }
+	return c.Counters.ReferencedByCopies[0] > 0 || slices.ContainsFunc(c.Suspects, isUncleaned)
 }
 
 // wasVersion reports whether an object in the trash has a place among the versions of its name, to which it can still return.
