@@ -350,7 +350,7 @@ func (c *changes) checkEnd() {
 	case slices.ContainsFunc(c.all, func(n *node) bool { return !c.hasSpaceOn(n) }):
 		c.count("waits for space")
 	default:
-		c.result.Fail("conversion", "%s", unconverted)
+		c.result.Fail("conversion", "%s; the last entries are %v", unconverted, c.result.Trace[max(len(c.result.Trace)-5, 0):])
 	}
 }
 
