@@ -154,7 +154,8 @@ func (h history) run(t *testing.T) (result seeded.Result) {
 func nameOfBucket(at int) string { return fmt.Sprint("bucket", at) }
 
 func (c *changes) fill() {
-	c.found(&record.Settings{Redundancy: c.clusters, Quorum: 1, FeatureLevel: c.level, CodeAfterMs: 1000, RecodeWithinMs: 1000})
+	c.found(&record.Settings{Redundancy: c.clusters, Quorum: 1, FeatureLevel: c.level})
+	c.pause(0)
 	for at, copies := range c.buckets {
 		c.apply(&record.Command{Body: &record.Command_PutBucket{PutBucket: c.draftPut(at, copies)}})
 	}
@@ -255,7 +256,7 @@ func (c *changes) allowLess(bucket int) {
 
 func (c *changes) pause(classes uint32) {
 	row := c.readCluster()
-	row.Settings.PausedClasses = classes
+	row.Settings.PausedClasses, row.Settings.CodeAfterMs, row.Settings.RecodeWithinMs = classes, 1000, 1000
 	c.apply(&record.Command{Body: &record.Command_PutSettings{PutSettings: &record.PutSettings{Settings: row.Settings, IfVersion: row.SettingsVersion}}})
 }
 
@@ -350,7 +351,7 @@ func (c *changes) checkEnd() {
 	case slices.ContainsFunc(c.all, func(n *node) bool { return !c.hasSpaceOn(n) }):
 		c.count("waits for space")
 	default:
-		c.result.Fail("conversion", "%s; the last entries are %v", unconverted, c.result.Trace[max(len(c.result.Trace)-5, 0):])
+		c.result.Fail("conversion", "%s", unconverted)
 	}
 }
 
