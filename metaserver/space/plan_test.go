@@ -115,8 +115,12 @@ func TestPlansOfABucket(t *testing.T) {
 		refusal     protocol.Kind
 		says        string
 	}{
-		"more copies": {11, 1, []uint64{100, 100, 100}, &record.PutBucket{Redundancy: 3}, 0,
-			"bucket docs goes from 1 copy to 3 copies. Its data survives the loss of no node now, and of 2 nodes afterwards. That takes about 120 MiB more, which fits"},
+		"more copies": {
+			11, 1,
+			[]uint64{100, 100, 100},
+			&record.PutBucket{Redundancy: 3}, 0,
+			"bucket docs goes from 1 copy to 3 copies. Its data survives the loss of no node now, and of 2 nodes afterwards. That takes about 120 MiB more, which fits",
+		},
 		"far too many":        {11, 1, []uint64{34, 34, 34}, &record.PutBucket{Redundancy: 3}, protocol.Full, "about 120 MiB more, and only 30 MiB fit"},
 		"a little too many":   {11, 1, []uint64{66, 66, 66}, &record.PutBucket{Redundancy: 3}, 0, "and only 114 MiB fit"},
 		"one small disk":      {11, 2, []uint64{1000, 1000, 10}, &record.PutBucket{Redundancy: 3}, protocol.Full, "and only"},
