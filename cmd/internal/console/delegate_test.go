@@ -136,7 +136,7 @@ func TestPoliciesSeeTheBrowser(t *testing.T) {
 // Request.Direct.
 func TestPagesOfKeysMakeOnlyDelegatedCalls(t *testing.T) {
 	delegated := strings.Fields(`Bucket CheckQuota Copy CreateBucket CreateSnapshot Delete DeleteBucket DeletePrefix DeleteSnapshot DeleteVersions
-		Find ForkBucket Get List ListBuckets ListDeleted ListUsage ListVersions Move MovePrefix NewWriter Past PreviewLifecycle Put RestorePrefix SetBucket Stat Undelete UndoPrefix Usage`)
+		Find ForkBucket Get List ListBuckets ListDeleted ListUsage ListVersions Move MovePrefix NewWriter Past PlanRedundancy PreviewLifecycle Put RestorePrefix SetBucket Stat Undelete UndoPrefix Usage`)
 	// The first is for a job that the request has begun. The others get the client, and make only delegated calls.
 	reviewed := strings.Fields("jobs.go:r.Client.WaitPrefix object.go:query.Versions place.go:m.Resolve restore.go:preview.Run restore.go:query.NameUndo restore.go:query.KeepVersion restore.go:query.WarnOfExpiry trash.go:query.ListExpiry sizes.go:scan.Run undo.go:m.ResolveSince undo.go:query.NameUndo")
 	for _, folder := range []string{"browse", "bucketsettings"} {
