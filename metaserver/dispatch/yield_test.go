@@ -136,7 +136,8 @@ func TestConversionPauses(t *testing.T) {
 		b := expiryBed{bed: newBed(t, 3)}
 		b.commitObject("a", 1, 2, 3)
 		b.pause(1 << state.PausedConvert)
-		b.mustApply(&record.Command{Body: &record.Command_PutBucket{PutBucket: &record.PutBucket{Bucket: "bucket", Code: 2<<8 | 1, Convert: true, AcceptZoneLoss: true}}})
+		put := &record.PutBucket{Bucket: "bucket", Code: 2<<8 | 1, Convert: true, AcceptZoneLoss: true, MayWeaken: true}
+		b.mustApply(&record.Command{Body: &record.Command_PutBucket{PutBucket: put}})
 		b.runDispatcher(b.newDispatcher(), 1)
 		isConverted := func() bool { return state.BlockCode(b.blockRow("a")) != 0 }
 		if time.Sleep(5 * time.Second); isConverted() {
