@@ -1,4 +1,5 @@
-// Package orderstest lets tests outside the blockserver run a worker that also makes the shards of stripes.
+// Package orderstest lets tests outside the blockserver run a worker that also makes the shards of stripes. The package
+// that fetches shards is internal to the blockserver, so they cannot give the worker one themselves.
 package orderstest
 
 import (
