@@ -128,6 +128,13 @@ func TestALostDiskOfAStoreWithLocks(t *testing.T) {
 	}
 }
 
+// emptyFolder puts an empty folder in the place of a disk's.
+func emptyFolder(t *testing.T, dir string) {
+	t.Helper()
+	must(t, os.RemoveAll(dir))
+	must(t, os.Mkdir(dir, 0o700))
+}
+
 func awaitForgetAdvice(m *Machine, dir string) {
 	m.t.Helper()
 	wait.Until(m.t, "the log says how to give up "+dir, func() bool { return strings.Contains(m.Log(), "disk forget "+dir) })

@@ -70,6 +70,7 @@ func TestWholeStoreUnderMemoryCap(t *testing.T) {
 	var marker struct{ Disk string }
 	must(t, json.Unmarshal([]byte(readFile(t, filepath.Join(s.Dir, "b", "ashlar-server.json"))), &marker))
 	must(t, os.Rename(filepath.Join(s.Dir, "b"), filepath.Join(s.Dir, "lost")))
+	emptyFolder(t, filepath.Join(s.Dir, "b"))
 	rebuilt := s.run(0, "rebuild half --data a")
 	s.Launch("a", "b", "--lost", marker.Disk, "--accept-loss")
 	s.measure("server --lost --accept-loss", func() {

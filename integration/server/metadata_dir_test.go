@@ -100,7 +100,7 @@ func TestMetadataDirOfSeveralMachines(t *testing.T) {
 	}
 	loseSSD := func(m *Machine) {
 		m.Kill()
-		must(t, os.RemoveAll(filepath.Join(m.Dir, "ssd")))
+		emptyFolder(t, filepath.Join(m.Dir, "ssd"))
 		m.Launch(line(m)...)
 	}
 	first, second, third := hosts[0], hosts[1], hosts[2]

@@ -64,7 +64,7 @@ func (p *pods) start(some ...*Machine) {
 func (p *pods) wipe(m *Machine, disks ...string) {
 	m.Kill()
 	for _, disk := range disks {
-		must(p.t, os.RemoveAll(filepath.Join(m.Dir, disk)))
+		emptyFolder(p.t, filepath.Join(m.Dir, disk))
 	}
 }
 

@@ -30,7 +30,7 @@ func TestAllMetadataIsRebuilt(t *testing.T) {
 	first.Stop()
 	var marker struct{ Disk string }
 	must(t, json.Unmarshal([]byte(readFile(t, filepath.Join(first.Dir, "one", "ashlar-server.json"))), &marker))
-	must(t, os.RemoveAll(filepath.Join(first.Dir, "one")))
+	emptyFolder(t, filepath.Join(first.Dir, "one"))
 	first.Start(slices.Concat(lines[0], []string{"--lost", marker.Disk})...)
 	awaitTwoCopies(first)
 	for i, m := range hosts[1:] {

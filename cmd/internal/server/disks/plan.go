@@ -152,22 +152,22 @@ func (f Folder) IsUnmounted(former *Entry) bool {
 	return hasLostMountPoint || f.Source.Lacks(former.Source)
 }
 
-// IsTakenAway reports whether the operator has removed the disk of f, and then its folder. Making the folder again would
-// fill the disk that is to be retired, or the one below it. former may be nil.
+// IsTakenAway reports whether the disk of f was given up, and nobody has provided another. Making the folder again would
+// fill the disk that is to be retired, or the one below it. former is a disk that is no longer in use, or nil.
 func (f Folder) IsTakenAway(former *Entry) bool {
-	return former != nil && former.WasRemoved && f.LacksDisk
+	return former != nil && !former.Replaced && f.LacksDisk
 }
 
 // ExplainTakenAway says what to do about a folder whose IsTakenAway is true.
 func (f Folder) ExplainTakenAway() string {
-	return f.Path + " does not exist, and its disk was removed from the cluster; take it out of the command line, or create the folder to add a new disk there"
+	return f.Path + " does not exist, and its disk was removed from the cluster; take it out of the command line, or mount an empty disk or create the folder there"
 }
 
 // IsEmptyDiskFor reports whether an empty disk is mounted in the place of a missing one.
 func (f Folder) IsEmptyDiskFor(missing Entry) bool {
 	isEmpty := f.Err == nil && f.Marker == nil && f.Foreign == ""
 	isMounted := f.Unmounted == "" && !f.IsUnmounted(&missing)
-	return f.Path == missing.Path && isEmpty && isMounted
+	return f.Path == missing.Path && isEmpty && isMounted && !f.LacksDisk
 }
 
 // describeMissingMount says where a disk belongs, for a folder whose IsUnmounted is true.
@@ -234,12 +234,12 @@ func judgeUnmarked(f Folder, former *Entry, awaits, format bool) (why string, er
 		return f.Path + " is empty, and " + f.describeMissingMount(former), nil
 	case format:
 		return "", nil
-	case f.IsTakenAway(former):
-		return f.ExplainTakenAway(), nil
 	case f.Unmounted != "":
 		return f.explainUnmounted(), nil
 	case awaits:
 		return fmt.Sprintf("%s is empty while a disk is missing; `ashlar disk forget` gives that disk up, and --format adds this one beside it", f.Path), nil
+	case f.IsTakenAway(former):
+		return f.ExplainTakenAway(), nil
 	}
 	return "", nil
 }

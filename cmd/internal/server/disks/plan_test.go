@@ -37,7 +37,6 @@ func TestPlan(t *testing.T) {
 	// A container sees the host's mount point instead of the disk.
 	bare := Folder{Path: "/b", Mount: "/b", Source: "/mnt/b"}
 	removed := recordOf(6, "a", "b")
-	removed.Lost[0].WasRemoved = true
 	afterRemoval, takenAway := marked("/a", "a", removed), Folder{Path: "/b", Mount: "/b", LacksDisk: true}
 	used := Folder{Path: "/c", Mount: "/", Foreign: "photos"}
 
@@ -74,6 +73,7 @@ func TestPlan(t *testing.T) {
 		"given up, and not replaced":     {folders: []Folder{a, unmounted("/b")}, lost: []string{"b"}, want: "[/a] [] [b]"},
 		"given up while it is there":     {folders: []Folder{a, b}, lost: []string{"b"}, want: "[/a] [] [b]"},
 		"removed, and taken away":        {folders: []Folder{afterRemoval, takenAway}, want: "[/a] [] []"},
+		"given up, without a folder":     {folders: []Folder{a, takenAway}, lost: []string{"b"}, want: "[/a] [] [b]"},
 		"removed, and replaced":          {folders: []Folder{afterRemoval, mounted("/b")}, want: "[/a] [/b] []"},
 		"all given up":                   {folders: []Folder{a}, lost: []string{"a"}, refusal: "no disk of this machine is left"},
 		"a stale disk with a later copy": {folders: []Folder{marked("/a", "a", onlyA), marked("/b", "b", recordOf(7, "a b", ""))}, want: "[/a] [] []"},

@@ -77,8 +77,6 @@ type Entry struct {
 	// Replaced marks an unencrypted disk that encrypted ones have replaced, or a metadata disk that the
 	// machine no longer uses.
 	Replaced bool `json:"replaced,omitempty"`
-	// WasRemoved marks a disk that still worked when its node was removed.
-	WasRemoved bool `json:"was_removed,omitempty"`
 	// HasSuccessor marks a missing disk whose folder another disk has taken. Only release 0.6 let that happen.
 	HasSuccessor bool `json:"has_successor,omitempty"`
 }

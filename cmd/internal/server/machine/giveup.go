@@ -348,7 +348,7 @@ func (m *Machine) replaceNow(ctx context.Context, named disks.Folder, lost disks
 	case err != nil:
 		return "No new disk is used yet: " + protocol.AsError(err).Detail + ". The server keeps trying."
 	}
-	return "The old disk can be unmounted. Mount an empty one for " + lost.Path + ", and the server takes it by itself."
+	return "The old disk can be unmounted. Mount an empty one for " + lost.Path + ", or create that folder on one, and the server takes it by itself."
 }
 
 // awaitBlockservers waits a while for a new disk's node, so that the next `ashlar status` counts the copies it lacks.

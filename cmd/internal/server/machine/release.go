@@ -140,11 +140,6 @@ func (m *Machine) releaseRemoved(ctx context.Context, status *pb.ClusterStatus) 
 	if err := m.removeVotes(ctx, []string{e.ID}); err != nil {
 		return false, err
 	}
-	if d != nil && m.isIntact(d) {
-		if err := m.disks.Update(func(r *disks.Record) { r.Entry(e.ID).WasRemoved = true }); err != nil {
-			return true, err
-		}
-	}
 	// This comes before the release, so that the next start repeats it after a crash.
 	m.eraseRemoved(e, isMember)
 	if err := m.releaseDisks([]string{e.ID}); err != nil {
