@@ -52,9 +52,7 @@ func newCodedBed(t *testing.T, nodes int, metaFlags ...string) *codedBed {
 	b.connect(t, ctx, c)
 	for _, m := range c.Block {
 		// A backup of the metadata may have stored the first blocks before this node registered.
-		if n := b.nodeInfo(m).GetNode(); n.GetState() == pb.NodeState_NODE_STATE_JOINING {
-			b.changeLayout("a late node is added", &pb.NodeChange{Node: n.GetNode(), Kind: pb.NodeChange_ADD})
-		}
+		b.awaitState(m, pb.NodeState_NODE_STATE_UP)
 	}
 	setCode(t, ctx, b.sdk, codedBucket, sixThree)
 	b.setWork(&pb.WorkSetRequest{Pause: 1 << state.ClassCode})

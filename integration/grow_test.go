@@ -180,7 +180,7 @@ func TestGrowAndShrinkUnderLoad(t *testing.T) {
 	c, ctx := startCluster(t, cluster.Config{Blockservers: 4})
 	o := newOperator(t, ctx, c)
 	o.runCommand("gc", "set", "--grace", "0s")
-	o.runCommand("node", "settings", "--down-after", "1s", "--away-after", "2s")
+	o.runCommand("node", "settings", "--down-after", "1s", "--away-after", "2s", "--auto-layout=false")
 	load := startLoad(t, ctx, c, seed)
 	load.awaitMore(150)
 

@@ -256,13 +256,12 @@ func (s *shelf) awaitLost(bucket, name string) {
 	}
 }
 
-// addNode adds a new node to the layout.
+// addNode starts a new node, and waits until it is in the layout.
 func (s *shelf) addNode(c *cluster.Cluster) {
 	s.t.Helper()
 	m, err := c.AddBlockserver()
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.awaitState(m, pb.NodeState_NODE_STATE_JOINING)
-	s.changeLayout("a new node", &pb.NodeChange{Node: s.nodeID(m), Kind: pb.NodeChange_ADD})
+	s.awaitState(m, pb.NodeState_NODE_STATE_UP)
 }

@@ -112,8 +112,8 @@ type Config struct {
 	// Redundancy and Quorum are settings of a new cluster; zero means the defaults.
 	Redundancy, Quorum uint32
 	// AutoRedundancy and AutoQuorum make a new cluster derive its replication factor and write quorum from its nodes.
-	// AutoRedundancy requires AutoQuorum. Such a cluster assigns blocks to nodes as soon as they join, and keeps a
-	// block's copies in different zones even when fallback nodes are used.
+	// AutoRedundancy requires AutoQuorum. Such a cluster keeps a block's copies in different zones even when fallback
+	// nodes are used.
 	AutoRedundancy, AutoQuorum bool
 	// Grace is also a setting of a new cluster: how long an unreferenced block stays, so
 	// that nothing has to be sent if the same content is stored again. Zero means the

@@ -22,6 +22,7 @@ func TestFleetVerbs(t *testing.T) {
 	b, claims := g.makeBlocks(20, nodes[0], nodes[1], nodes[2])
 	g.mustCall(protocol.PathCommit, s.blocksCommit("some", b, claims), &pb.CommitAnswer{})
 
+	g.mustCall(protocol.PathWorkSet, &pb.WorkSetRequest{AutoLayout: new(false)}, &pb.WorkSetAnswer{})
 	late := g.registerNode()
 	var list pb.NodeListAnswer
 	g.mustCall(protocol.PathNodeList, &pb.NodeListRequest{}, &list)

@@ -117,7 +117,7 @@ func (s *Server) finishForming(ctx context.Context) error {
 func (s *Server) bootstrap(ctx context.Context) error {
 	err := s.replica.Bootstrap(ctx, s.identity.Cluster, &record.Settings{
 		Redundancy: s.cfg.Redundancy, Quorum: s.cfg.Quorum, FeatureLevel: s.identity.Format,
-		GraceMs: uint64(s.cfg.Grace.Milliseconds()), AutoLayout: s.cfg.AutoQuorum,
+		GraceMs: uint64(s.cfg.Grace.Milliseconds()), AutoLayout: true,
 	})
 	if err == nil {
 		err = s.requireEncryptionAtFounding(ctx)

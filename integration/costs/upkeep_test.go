@@ -91,10 +91,10 @@ const (
 func (s *store) addCodedBucket() {
 	must(s.t, errorOf(s.roles.AddBlockserver()))
 	const third = 3
-	s.awaitStatus("the new blockserver responds", func(status *pb.ClusterStatus) bool {
-		return len(status.Nodes) == third && status.Nodes[third-1].Reachable
+	s.awaitStatus("the new blockserver is in the layout", func(status *pb.ClusterStatus) bool {
+		return len(status.Nodes) == third && status.Nodes[third-1].State == pb.NodeState_NODE_STATE_UP
 	})
-	s.changeLayout(&pb.NodeChange{Node: third, Kind: pb.NodeChange_ADD})
+	s.changeLayout()
 	code, err := protocol.NewCode(2, 1)
 	must(s.t, err)
 	must(s.t, errorOf(s.sdk.CreateBucket(s.ctx, codedBucket, client.BucketChange{Code: &code})))

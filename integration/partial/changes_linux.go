@@ -73,11 +73,6 @@ func grow(s *Site) (func() error, error) {
 		h.Args = append(h.Args, h.folderOn(d))
 		return s.awaitMoves, s.startHost(h)
 	}
-	if s.cfg.Layout.HasSeparateRoles {
-		if _, err := s.Command("node", "settings", "--auto-layout"); err != nil {
-			return nil, err
-		}
-	}
 	h, err := s.joinHost(s.cfg.Layout.storageProgram(), s.cfg.Binary)
 	if err == nil && h.S3 != nil {
 		s.startClients(h)

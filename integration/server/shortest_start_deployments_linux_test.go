@@ -145,7 +145,6 @@ func (d *deployment) runRoles(metaFolder, blockFolder string, describe func(host
 		join("block4")
 		awaitStatus(d.first, "the new blockserver has joined", func(s status) bool { return len(s.Blockservers) == 4 })
 		block, meta := d.machines["block1"], d.machines["meta3"]
-		d.first.AwaitSuccess("node", "settings", "--auto-layout")
 		awaitNotes(d.first, "node", "drain", block.Address+":7420", "--wait")
 		d.first.AwaitSuccess("node", "remove", block.Address+":7420")
 		d.first.AwaitSuccess("member", "remove", meta.Address+":7400", "--accept-risk")

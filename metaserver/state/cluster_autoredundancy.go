@@ -119,3 +119,7 @@ func (a *applier) followNodes(place func(previousRedundancy uint32)) {
 	a.startReindex(before)
 	a.auditSettings(before, after)
 }
+
+// IsFoundedByServer reports whether `ashlar server` has begun the cluster. No other founder sets AlwaysByZones, and nothing
+// clears it.
+func IsFoundedByServer(s *record.Settings) bool { return s.GetAlwaysByZones() }

@@ -67,7 +67,7 @@ func TestClusterPages(t *testing.T) {
 		for _, address := range []string{"/cluster/nodes/x", "/cluster/plan", "/cluster/plan?drain=0", "/cluster/plan?drain=1&add=2"} {
 			operator.Get(address).Expect(400)
 		}
-		operator.Get("/cluster/plan?add=1").Expect(200, "only a node that is joining").ExpectNo("Add to the layout")
+		operator.Get("/cluster/plan?add=1").Expect(200, "is in the layout already")
 		operator.Get("/cluster/plan?drain=1&drain=2&drain=3&drain=4").Expect(200, "Drain nodes 1, 2, 3 and 4").ExpectNo("Start the drain")
 		if p := operator.Post(page + "/remove"); p.Status < 400 || stateOf(first) != "up" {
 			t.Errorf("a node with copies was removed: %s", p.Text())

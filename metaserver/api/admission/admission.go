@@ -37,7 +37,7 @@ func CheckNewNode(r state.Reader, c join.Candidate, caller netip.Addr) error {
 // The leader is about to remove it, and those blocks would be out of reach.
 func CheckNotReplaced(r state.Reader, q *pb.RegisterRequest) error {
 	cluster, err := state.ClusterRow(r)
-	if err != nil || cluster.GetSettings().GetAutoLayout() { // `ashlar server` keeps track of its former nodes
+	if err != nil || state.IsFoundedByServer(cluster.GetSettings()) { // `ashlar server` keeps track of its former nodes
 		return err
 	}
 	nodes, err := state.Nodes(r)

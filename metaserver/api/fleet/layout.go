@@ -23,10 +23,15 @@ func (v *Verbs) LayoutPlan(ctx context.Context, q *pb.LayoutPlanRequest) (*pb.La
 	var plan *state.LayoutPlan
 	var nodes []*pb.NodeInfo
 	err := v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader) (err error) {
-		if plan, err = state.PlanLayout(r, q.GetChanges()); err != nil {
+		changes, notes, err := omitAutomaticJoins(r, q.GetChanges())
+		if err != nil {
+			return err
+		}
+		if plan, err = state.PlanLayout(r, changes); err != nil {
 			return err
 		}
 		ans = plan.LayoutPlanAnswer
+		ans.Risks = append(ans.Risks, notes...)
 		if plan.Restored {
 			ans.Risks = append(ans.Risks, "the placement is the same as before the drain")
 		}
@@ -43,6 +48,24 @@ func (v *Verbs) LayoutPlan(ctx context.Context, q *pb.LayoutPlanRequest) (*pb.La
 	ans.SpaceRisks = append(v.overflowRisks(plan.Shares, plan.Gains), ans.SpaceRisks...)
 	ans.Risks = slices.Concat(ans.SpaceRisks, ans.Risks, layoutRisks(plan, nodes))
 	return ans, nil
+}
+
+// omitAutomaticJoins leaves out the additions that the leader has made already, because nobody can be quicker than it.
+func omitAutomaticJoins(r state.Reader, asked []*pb.NodeChange) (changes []*pb.NodeChange, notes []string, err error) {
+	cluster, err := state.ClusterRow(r)
+	if err != nil || !cluster.GetSettings().GetAutoLayout() {
+		return asked, nil, err
+	}
+	nodes, err := state.Nodes(r)
+	for _, c := range asked {
+		isKnown := c.GetNode() > 0 && int(c.GetNode()) <= len(nodes)
+		if c.GetKind() == pb.NodeChange_ADD && isKnown && nodes[c.GetNode()-1].GetState() == pb.NodeState_NODE_STATE_UP {
+			notes = append(notes, fmt.Sprintf("node %d is in the layout already", c.GetNode()))
+			continue
+		}
+		changes = append(changes, c)
+	}
+	return changes, notes, err
 }
 
 // overflowRisks warns if a layout change would assign nodes more data than they can store, and names the worst-affected

@@ -40,7 +40,7 @@ func (v View) hasSuccessor(id protocol.NodeID, n *record.Node) bool {
 // start has taken its address. Nodes that have only exchanged their addresses do not count, because both have started before.
 func (v View) isAbandoned(id protocol.NodeID, n *record.Node) bool {
 	// `ashlar server` removes its former nodes itself, together with their metaservers.
-	if v.Settings.GetAutoLayout() || !state.IsMember(n) || n.Copies > 0 || v.See(id).Silent == 0 {
+	if state.IsFoundedByServer(v.Settings) || !state.IsMember(n) || n.Copies > 0 || v.See(id).Silent == 0 {
 		return false
 	}
 	for i, other := range v.Nodes {

@@ -48,9 +48,9 @@ func TestTheBlocksOfAPredecessorAreRebuiltAtOnce(t *testing.T) {
 func TestOnlyAnEmptyNodeOfAMistypedStartIsAbandoned(t *testing.T) {
 	restarted := [][]byte{{1}}
 	for name, c := range map[string]struct {
-		nodes             []*record.Node
-		silent            protocol.NodeID
-		isAuto, isRemoved bool
+		nodes               []*record.Node
+		silent              protocol.NodeID
+		isServer, isRemoved bool
 	}{
 		"the first start was mistyped": {nodes: []*record.Node{{PastStarts: restarted}, {}}, silent: 1, isRemoved: true},
 		"a later start was mistyped":   {nodes: []*record.Node{{PastStarts: restarted}, {}}, silent: 2, isRemoved: true},
@@ -58,12 +58,12 @@ func TestOnlyAnEmptyNodeOfAMistypedStartIsAbandoned(t *testing.T) {
 		"nobody has its address":       {nodes: []*record.Node{{}, {Address: "b:1"}}, silent: 1},
 		"a newer node has moved there": {nodes: []*record.Node{{}, {PastStarts: restarted}}, silent: 1},
 		"an older one has moved there": {nodes: []*record.Node{{}, {PastStarts: restarted}}, silent: 2},
-		"it is of `ashlar server`":     {nodes: []*record.Node{{}, {}}, silent: 1, isAuto: true},
+		"it is of `ashlar server`":     {nodes: []*record.Node{{}, {}}, silent: 1, isServer: true},
 	} {
 		for _, n := range c.nodes {
 			n.State, n.Address = up, cmp.Or(n.Address, "a:1")
 		}
-		v := View{Nodes: c.nodes, Settings: &record.Settings{AutoLayout: c.isAuto}, See: func(id protocol.NodeID) Sight {
+		v := View{Nodes: c.nodes, Settings: &record.Settings{AutoLayout: true, AlwaysByZones: c.isServer}, See: func(id protocol.NodeID) Sight {
 			if id == c.silent {
 				return silent(time.Second)
 			}

@@ -26,8 +26,8 @@ func NodeCommand(a *app.App) *cobra.Command {
 		Long: "A node is a blockserver, the process that stores the content of objects. With `ashlar server`, each\n" +
 			"disk is a node. Its state is joining, up, down, maintenance, draining, drained or\n" +
 			"removed. The cluster notices by itself when a node is down, up again, or drained. The commands\n" +
-			"below start the other states. A new node in a cluster with data gets blocks only after\n" +
-			"`ashlar layout apply --add`.\n\n" +
+			"below start the other states. A new node gets its share of the blocks by itself, unless\n" +
+			"`ashlar node settings` has turned that off.\n\n" +
 			"N is the number of a node. Its address, its machine, its folder or MACHINE:FOLDER work too, if only one\n" +
 			"node has them. If a blockserver has several disks, drain, cancel-drain and remove take a folder to mean\n" +
 			"only that disk.",

@@ -22,9 +22,9 @@ func nodeSettingsCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "settings", Short: "Show or change when an unresponsive node counts as down", Args: cobra.NoArgs,
 		Long: "If a node has not responded for the time --down-after, it is down and gets no new blocks. After the\n" +
-			"time --away-after, its blocks are re-replicated on other nodes. With --auto-layout, new nodes get\n" +
-			"blocks without `ashlar layout apply`, even if the cluster has data. Without flags, settings shows\n" +
-			"the current values.",
+			"time --away-after, its blocks are re-replicated on other nodes. With --auto-layout=false, a new node\n" +
+			"of a cluster with data gets blocks only after `ashlar layout apply --add`. Without flags, settings\n" +
+			"shows the current values.",
 		Example: "  ashlar node settings --down-after 1m --away-after 30m",
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			const example = "1m, or 0 for the default"
