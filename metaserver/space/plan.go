@@ -68,7 +68,13 @@ func (p *Planner) PlanBucket(q *record.PutBucket) (*pb.RedundancyPlan, error) {
 	if Weakens(plan) && row.ObjectLock {
 		plan.Text += ". Locked versions keep their redundancy"
 	}
-	if plan.Text != "" && q.Code != 0 && !q.CodeWrites && clusters < state.WorthOf(q.Code) {
+	waitsWithFewerCopies := q.Code != 0 && !q.CodeWrites && clusters < state.WorthOf(q.Code)
+	if waitsWithFewerCopies && row.Code == 0 && row.Redundancy > clusters && !q.MayWeaken {
+		return nil, protocol.Errorf(protocol.PreconditionFailed,
+			"new objects of bucket %s have %s today, and would have only the cluster's %s until they are coded. Add --code-writes on, or accept that with --accept-less-redundancy",
+			q.Bucket, nameOf(row.Redundancy), nameOf(clusters))
+	}
+	if plan.Text != "" && waitsWithFewerCopies {
 		plan.Text += fmt.Sprintf(". New objects have %s until they are coded, unless --code-writes is on", text.Count(clusters, "copy"))
 	}
 	if !Weakens(plan) && c.countSurvived(max(strongest, 1)) > c.countSurvived(c.after) {

@@ -130,6 +130,8 @@ func TestPlansOfABucket(t *testing.T) {
 		"during the upgrade":  {10, 0, []uint64{100, 100, 100}, &record.PutBucket{Redundancy: 2, MayWeaken: true}, protocol.Unsupported, "finalize"},
 		"a weaker code":       {10, 0, []uint64{100, 100, 100}, &record.PutBucket{Code: 2<<8 | 1}, protocol.PreconditionFailed, "frees about 90 MiB"},
 		"a code as strong":    {11, 0, slices.Repeat([]uint64{100}, 6), &record.PutBucket{Code: fourTwo}, 0, "to the erasure code 4+2"},
+		"new objects wait":    {11, 4, slices.Repeat([]uint64{100}, 9), &record.PutBucket{Code: 6<<8 | 3}, protocol.PreconditionFailed, "only the cluster's 3 copies"},
+		"with coded writes":   {11, 4, slices.Repeat([]uint64{100}, 9), &record.PutBucket{Code: 6<<8 | 3, CodeWrites: true}, 0, "to the erasure code 6+3"},
 		"too few nodes":       {11, 0, []uint64{100, 100, 100}, &record.PutBucket{Code: fourTwo}, protocol.PreconditionFailed, "needs 6 nodes"},
 		"no factor":           {11, 0, []uint64{100, 100, 100}, &record.PutBucket{Redundancy: 6}, protocol.InvalidArgument, "must be 1 to 5"},
 		"no code":             {11, 0, []uint64{100, 100, 100}, &record.PutBucket{Code: 3}, protocol.InvalidArgument, "data blocks"},

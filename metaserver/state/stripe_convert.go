@@ -301,9 +301,7 @@ func (s *convertStep) spend(count int) {
 
 // lacksConsent reports whether an object with the redundancy from would survive fewer failures, which nobody has accepted.
 func (s *convertStep) lacksConsent(from uint32) bool {
-	clusters := s.cluster.Settings.Redundancy
-	isWeaker := WorthOf(cmp.Or(s.asked, clusters)) < WorthOf(cmp.Or(from, clusters))
-	return isWeaker && !s.MayWeaken && s.level() >= LowersCopiesLevel && s.m.enforces(WeakeningNeedsConsent)
+	return s.level() >= LowersCopiesLevel && s.strengthens(s.asked, from) && !s.MayWeaken && s.m.enforces(WeakeningNeedsConsent)
 }
 
 // weakensLocked reports whether the log could leave a block, even temporarily, with less fault tolerance than its old
