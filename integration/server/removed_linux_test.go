@@ -66,7 +66,7 @@ func TestARemovedDiskOpensNothing(t *testing.T) {
 			old, endpoint := filepath.Join(m.Dir, "old"), first.Endpoints[1]
 			login, block := keepCopy(m, "old/login.pem"), keepCopy(m, "old/blocks/ashlar-tls.pem")
 			m.Run(withCertificate(login, endpoint, "ls")...)
-			m.Run(withCertificate(block, endpoint, "ls")...)
+			awaitRefused(m, block, endpoint, "role block")
 
 			m.AwaitSuccess("node", "drain", old, "--wait")
 			m.AwaitSuccess("node", "remove", old)
@@ -136,7 +136,7 @@ func TestARemovedMachineOpensNothing(t *testing.T) {
 	all := newMachines(t, "one", "two")
 	t.Parallel()
 	one, two := all[0], all[1]
-	first := one.Start("a", "b", "--listen", one.Address, "--zone", "one")
+	one.Start("a", "b", "--listen", one.Address, "--zone", "one")
 
 	// The printed line works as it is, and its token only once.
 	printed := strings.Fields(one.Run("token", "create", "--machine"))
@@ -144,10 +144,11 @@ func TestARemovedMachineOpensNothing(t *testing.T) {
 		t.Errorf("%q has the token in the arguments", printed)
 	}
 	env := two.Env
-	two.Env = append(slices.Clone(env), "ASHLAR_SERVER_TOKEN="+first.Token)
-	line := []string{"a", "b", "--listen", two.Address, "--zone", "two", "--join", first.Join}
+	two.Env = append(slices.Clone(env), printed[0])
+	token := strings.TrimPrefix(printed[0], "ASHLAR_SERVER_TOKEN=")
+	line := []string{"a", "b", "--listen", two.Address, "--zone", "two", "--join", printed[len(printed)-1]}
 	two.Start(line...)
-	awaitRefusal(one, "which is its limit", "login", one.Address+":7430", "--token", first.Token, "--save", "spare.pem")
+	awaitRefusal(one, "which is its limit", "login", one.Address+":7430", "--token", token, "--save", "spare.pem")
 
 	awaitLoginDisk(two, "a", "b")
 	login, endpoint := keepCopy(two, "a/login.pem"), one.Address+":7400"
@@ -222,7 +223,7 @@ func TestRemovedRolesOpenNothing(t *testing.T) {
 	}
 
 	certificate := keepCopy(blocks[0], "blocks/ashlar-tls.pem")
-	operator.Run(withCertificate(certificate, endpoint, "ls")...)
+	awaitRefused(operator, certificate, endpoint, "role block")
 	operator.AwaitSuccess("node", "drain", "1", "--wait")
 	operator.AwaitSuccess("node", "remove", "1")
 	awaitRefused(operator, certificate, endpoint, "was removed")

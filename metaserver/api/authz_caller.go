@@ -10,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/rpc"
+	"github.com/ashlar/ashlar/protocol/trust"
 )
 
 // caller is the principal on whose behalf a request runs.
@@ -34,7 +35,8 @@ type caller struct {
 	mark movemark.Sender
 }
 
-// The grants of clients without a key, by the role of their certificate. Without TLS, everybody is an operator.
+// The grants of clients without a key, by the role of their certificate. A blockserver has none. Without TLS, everybody
+// is an operator.
 var (
 	grantsOfOperator = access.Grants{{Verbs: access.Admin}}
 	grantsOfClient   = access.Grants{{Verbs: access.All}}
@@ -62,6 +64,9 @@ func senderOf(ctx context.Context) access.Principal {
 	}
 	if rpc.HasRole(ctx, operators) {
 		return access.Principal{Owner: protocol.DefaultOwner, Grants: grantsOfOperator}
+	}
+	if rpc.HasRole(ctx, trust.Block) {
+		return access.Principal{Owner: protocol.DefaultOwner}
 	}
 	return access.Principal{Owner: protocol.DefaultOwner, Grants: grantsOfClient}
 }

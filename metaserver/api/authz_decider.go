@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
+	"github.com/ashlar/ashlar/protocol/trust"
 )
 
 // decider authorizes one client request. It reads the inputs of access.Decide from the state, and records which ones it
@@ -304,6 +305,8 @@ func (d *decider) requireSomewhere(action access.Action) error {
 	case action == access.Connect:
 		return nil
 	case action == access.Operate && c.via == nil && (c.Key == "" || c.IsOperator()): // without a key, the role has decided
+		return nil
+	case c.Key == "" && len(c.Grants) == 0 && rpc.HasRole(d, trust.Block): // rolesOfClientPath has decided
 		return nil
 	case action == access.ManageIdentities && c.via == nil && c.ManagesIdentities(c.Owner):
 		return nil

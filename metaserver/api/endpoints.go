@@ -48,7 +48,7 @@ var endpoints = []endpoint{
 	forOperators(protocol.PathCursorList, (*API).cursorList, inspects),
 	// Each request in a batch is authorized separately. This entry must follow those of the batched requests.
 	{
-		path: protocol.PathBatch, roles: trust.Anybody, action: access.Connect,
+		path: protocol.PathBatch, roles: rolesOfClientPath(protocol.PathBatch), action: access.Connect,
 		effects: effects{
 			MayReveal: access.Names | access.Content | access.Metadata | access.Tags | access.ACLs | access.Locks,
 			MayChange: access.Content | access.Tags | access.ACLs | access.Locks,
@@ -56,7 +56,7 @@ var endpoints = []endpoint{
 		mount: (*API).mountBatch,
 	},
 	{
-		path: protocol.PathFailure, roles: trust.Anybody, action: access.Connect,
+		path: protocol.PathFailure, roles: rolesOfClientPath(protocol.PathFailure), action: access.Connect,
 		effects: effects{Changes: access.Sessions}, mount: func(_ *API, s *rpc.Server) { s.HandleFailureReports() },
 	},
 

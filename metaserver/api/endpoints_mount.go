@@ -41,7 +41,7 @@ type request[Q any] interface {
 	rpc.Message
 }
 
-// forClients returns an endpoint that every role may use. needs authorizes a request before the handler runs, and the
+// forClients returns an endpoint for the roles of rolesOfClientPath. needs authorizes a request before the handler runs, and the
 // handler's command records which state the decision has read. If needs is nil, the client must be allowed the action
 // on some object. The checks run before the handler. For a read-only route, needs uses the same view as the handler.
 func forClients[Q any, PQ request[Q], A rpc.Message](
@@ -91,7 +91,8 @@ func forClients[Q any, PQ request[Q], A rpc.Message](
 		return ans, err
 	}
 	var response A
-	return endpoint{path: path, roles: trust.Anybody, action: action, namesObjects: needs != nil, effects: does, response: response, mount: func(a *API, s *rpc.Server) {
+	roles := rolesOfClientPath(path)
+	return endpoint{path: path, roles: roles, action: action, namesObjects: needs != nil, effects: does, response: response, mount: func(a *API, s *rpc.Server) {
 		count := a.cfg.Metrics.responseCounter(strings.TrimPrefix(path, "/v1/"))
 		rpc.Handle(s, path, func(ctx context.Context, q PQ) (A, error) {
 			ans, err := answer(a, limitProof(ctx, path), q)

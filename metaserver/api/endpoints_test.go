@@ -15,7 +15,7 @@ import (
 // TestScopes: a path that only some roles may use needs an admin key, and the other way round.
 func TestScopes(t *testing.T) {
 	for _, e := range endpoints {
-		if e.action != access.Operate && e.roles != trust.Anybody {
+		if e.action != access.Operate && e.roles|trust.Block != trust.Anybody {
 			t.Errorf("%s takes a limited key, and is for %s", e.path, e.roles)
 		}
 		if e.action == access.Operate && e.roles&trust.Client != 0 {
