@@ -31,7 +31,7 @@ func (s *Server) BackupKey(ctx context.Context) (string, error) {
 }
 
 // openSecrets decrypts the secrets in the backup that this folder is restored from. It returns nil if there is no
-// restore, or the operator does not have the recovery key. It runs before anything is changed.
+// restore, or the operator has neither the recovery key nor a spare copy. It runs before anything is changed.
 func (cfg *Config) openSecrets(ctx context.Context) (*record.Secrets, error) {
 	id, err := loadIdentity(cfg.Dir)
 	isEmpty := errors.Is(err, errNoIdentity)
@@ -42,8 +42,10 @@ func (cfg *Config) openSecrets(ctx context.Context) (*record.Secrets, error) {
 		}
 	}
 	switch {
-	case cfg.RecoveryKey == nil || !begins:
+	case !begins:
 		return nil, nil
+	case cfg.RecoveryKey == nil:
+		return credentials.DecodeSpare(cfg.SpareSecrets), nil
 	case cfg.RestoreFrom == "" && isEmpty:
 		return nil, protocol.Errorf(protocol.InvalidArgument,
 			"a recovery key opens the secrets in a backup, and no backup is named; add --restore-from, or leave out --recovery-key-file")

@@ -122,7 +122,8 @@ func (s *Server) startGeneration(ctx context.Context) error {
 		return err
 	}
 	cluster, err := state.ClusterRow(v)
-	if err = errors.Join(err, v.Close()); err != nil {
+	authorities, unread := state.Authorities(v)
+	if err = errors.Join(err, unread, v.Close()); err != nil {
 		return err
 	}
 	// A recovery from a surviving metaserver has saved its target recovery generation in the identity file. The target
@@ -137,6 +138,10 @@ func (s *Server) startGeneration(ctx context.Context) error {
 	}
 	s.asked = true
 	start := &record.StartGeneration{Generation: generation, PausedClasses: state.HeldByRestore, ForgetAuthorities: s.authority == nil || s.authority.IsNew()}
+	hasSpareCA := s.authority != nil && s.cfg.restored != nil && s.cfg.RecoveryKey == nil
+	if hasSpareCA && !credentials.IsCurrent(s.authority.Authority(), authorities) {
+		start.ForgetAuthorities = true // The CA was replaced between the backup and the spare copy.
+	}
 	if s.identity.Lossless && cluster.GetSettings().GetFeatureLevel() >= losslessLevel {
 		start.Lossless, start.PausedClasses = true, 0
 	}

@@ -83,6 +83,15 @@ func (f Folder) Certificate() (trust.Files, error) {
 	return join.SealedNames(filepath.Join(f.Dir, join.FileName), folder.Key()), err
 }
 
+// EncodeSecrets returns a spare copy of the cluster's secrets in plaintext, or nil if they must not be copied.
+func (f Folder) EncodeSecrets() ([]byte, error) {
+	folder, err := atrest.OpenFolder(atrest.Dir(f.Dir), f.Keys)
+	if err != nil {
+		return nil, err
+	}
+	return credentials.Folder{Dir: f.Dir, Key: folder.Key()}.EncodeSpare()
+}
+
 // IssueAdmin returns a certificate of the role admin from the authority in the folder. It is valid for an hour.
 func (f Folder) IssueAdmin() (*join.File, error) {
 	folder, err := atrest.OpenFolder(atrest.Dir(f.Dir), f.Keys)

@@ -265,11 +265,12 @@ func TestRolledBackOrLostMetadataDiskComesFromTheBackup(t *testing.T) {
 	b.Start(b.line...)
 	b.load.Write(b.client, 4)
 	key := regexp.MustCompile(`\w{5}(-\w{5}){5}`).FindString(b.Run("cluster", "recovery-key"))
+	wait.Until(t, "the spare secrets are erased", func() bool { return !hasSpareSecrets(b.Machine, "a") })
 	saved := b.load.written()
 	b.load.Write(b.client, 4)
 	b.load.acknowledged = saved
 	b.Stop()
-	b.shell("rm -r ssd; mv old ssd; echo " + key + " >recovery.key")
+	b.shell("rm -r ssd; mv old ssd; rm -f ssd/secrets.key; echo " + key + " >recovery.key")
 	b.save()
 
 	text, err := b.Try(b.rebuildLine("-o", "json")...)

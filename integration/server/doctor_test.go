@@ -82,6 +82,7 @@ func TestDoctorFindsSecretsThatARestoreHasLost(t *testing.T) {
 	m.Run("cluster", "backup", "saved")
 	m.Stop()
 	must(t, os.RemoveAll(filepath.Join(m.Dir, "disk", "meta")))
+	must(t, os.RemoveAll(filepath.Join(m.Dir, "disk", "secrets.key")))
 	m.Start("disk", "--restore-from", "saved", "--restore-generation", "2")
 
 	for code, mend := range map[string][]string{

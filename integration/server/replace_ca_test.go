@@ -111,7 +111,7 @@ func awaitEndOfLogin(t *testing.T, c *client.Client) {
 	wait.Until(t, "the old login is refused", func() bool { _, err := c.Status(t.Context()); return err != nil })
 }
 
-// A restore without the recovery key makes a new CA. The machine's blockservers have to follow.
+// A restore without the recovery key or a spare copy of the secrets makes a new CA. The machine's blockservers have to follow.
 func TestBlockserversFollowARestoreWithANewCA(t *testing.T) {
 	tier.Need(t, tier.Full)
 	t.Parallel()
@@ -127,6 +127,7 @@ func TestBlockserversFollowARestoreWithANewCA(t *testing.T) {
 	line := []string{"disk", "--restore-from", "saved", "--restore-generation", "2"}
 	expect(t, m.Refused(line...), "a restore does not overwrite")
 	must(t, os.RemoveAll(filepath.Join(m.Dir, "disk", "meta")))
+	must(t, os.RemoveAll(filepath.Join(m.Dir, "disk", "secrets.key")))
 	m.Start(line...)
 	m.Stop()
 	m.Start(line...)

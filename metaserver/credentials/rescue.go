@@ -89,12 +89,15 @@ func (f Folder) Rescue(from []Folder, backup *record.Secrets, row *record.Author
 	if len(found) == 0 {
 		return false, true, SaveNew(f)
 	}
-	at := slices.IndexFunc(found, func(a *authority.Authority) bool {
-		if len(row.GetCertificates()) == 0 {
-			return true
-		}
-		current, err := x509.ParseCertificate(row.GetCertificates()[0])
-		return err == nil && bytes.Equal(current.RawSubjectPublicKeyInfo, a.Certificates()[0].RawSubjectPublicKeyInfo)
-	})
+	at := slices.IndexFunc(found, func(a *authority.Authority) bool { return IsCurrent(a, row) })
 	return at >= 0, false, f.save(found[max(at, 0)], AuthorityFile)
+}
+
+// IsCurrent reports whether row names a as the cluster's CA, or names none.
+func IsCurrent(a *authority.Authority, row *record.Authorities) bool {
+	if len(row.GetCertificates()) == 0 {
+		return true
+	}
+	current, err := x509.ParseCertificate(row.GetCertificates()[0])
+	return err == nil && bytes.Equal(current.RawSubjectPublicKeyInfo, a.Certificates()[0].RawSubjectPublicKeyInfo)
 }

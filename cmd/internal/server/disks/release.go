@@ -46,7 +46,7 @@ func (s *Set) Release(ids []string) ([]*Disk, error) {
 func (d *Disk) EraseSecrets(withMetadata bool) (kept []string, err error) {
 	return hung.Call(&d.Writes, formatTimeout, func() (kept []string, err error) {
 		err = d.Use(func() (failed error) {
-			for _, name := range []string{LoginFile, HTTPSFile, JoinKeyFile, filepath.Join(BlocksFolder, join.FileName)} {
+			for _, name := range []string{LoginFile, SecretsFile, HTTPSFile, JoinKeyFile, filepath.Join(BlocksFolder, join.FileName)} {
 				failed = errors.Join(failed, durablefile.Erase(d.File(name)))
 			}
 			if withMetadata || !Exists(d.File(MetaFolder)) { // a crash may have interrupted Discard

@@ -140,7 +140,8 @@ func (m *Machine) adapt(ctx context.Context, status *pb.ClusterStatus) (started 
 	if started && isClosed(m.ready) {
 		err = errors.Join(err, m.revokeFormerLogins(ctx))
 	}
-	return started, errors.Join(err, m.keepLogin(ctx), m.disks.SpreadLogin(m.addresses()), m.disks.RenewRecoverySlots(status))
+	err = errors.Join(err, m.keepLogin(ctx), m.disks.SpreadLogin(m.addresses()))
+	return started, errors.Join(err, m.disks.RenewRecoverySlots(status), m.disks.KeepSpareSecrets(status))
 }
 
 func (m *Machine) hasWorkingDisk() bool {

@@ -67,9 +67,11 @@ func (m *Machine) restoreCluster(ctx context.Context) error {
 	if err := m.disks.AssignMetaNumber(d); err != nil {
 		return err
 	}
+	spareSecrets := m.disks.ReadSpareSecrets()
 	s, err := m.startMetaserver(ctx, d, func(cfg *metaserver.Config) {
 		cfg.RestoreFrom, cfg.RestoreGeneration, cfg.RecoveryKey, cfg.Join = wanted.From, wanted.Generation, wanted.RecoveryKey, nil
 		cfg.WithoutSecrets = wanted.WithoutSecrets
+		cfg.SpareSecrets = spareSecrets
 		cfg.ReplaceRunningCluster = m.cfg.ReplaceRunningCluster
 	})
 	if errors.Is(err, livecluster.ErrHasLeader) {

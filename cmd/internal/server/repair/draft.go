@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/internal/text/namelist"
 	"github.com/ashlar/ashlar/metaserver"
+	"github.com/ashlar/ashlar/metaserver/credentials"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -45,6 +46,7 @@ func (rp *repairer) buildMetaFolder(ctx context.Context, x *examined, target *di
 		return err
 	}
 	ending := metaserver.Ending{RaftAddress: net.JoinHostPort(rp.disks.FormerHost(), strconv.Itoa(rp.formerBasePort()+ports.Raft))}
+	ending.Secrets = credentials.DecodeSpare(rp.disks.ReadSpareSecrets())
 	if fetched != nil && fetched.Checked().Secrets != nil && rp.keys.Recovery != nil {
 		ending.Secrets, err = fetched.Checked().Secrets.Open(sealed.KeyWith(rp.keys.Recovery))
 		if err != nil {
