@@ -161,7 +161,7 @@ func TestComposeSeparateRoles(t *testing.T) {
 	key := r.deploy()
 	console, gateway := r.machineOf("console"), r.machineOf("s3")
 	kept := gateway.put(key)
-	console.checkConsole(console.must(`podman logs ashlar 2>&1 | grep -o 'http://.*/.*' | tail -1`))
+	console.checkConsole(console.must(inContainer + "console link http://127.0.0.1:7490 | grep -o 'http://.*/.*'"))
 	console.must("podman exec --env AWS_ACCESS_KEY_ID=$1 --env AWS_SECRET_ACCESS_KEY=$2 --env AWS_ENDPOINT_URL=http://s3.localhost:7480 ashlar ashlar share docs/$3",
 		key.id, key.secret, kept.name)
 

@@ -69,9 +69,8 @@ func TestImage(t *testing.T) {
 	m.must("podman exec ashlar ashlar status")
 	m.expect("podman exec --env TZ=Asia/Kathmandu ashlar ashlar audit", `\+05:45`)
 	m.must("podman cp ashlar:/etc/ssl/certs/ca-certificates.crt /tmp/roots && grep -q 'BEGIN CERTIFICATE' /tmp/roots")
-	m.await("podman logs ashlar 2>&1 | grep AWS_SECRET_ACCESS_KEY=")
-	printed := func(name string) string { return m.must(`podman logs ashlar 2>&1 | grep -oP "$1=\K\S+"`, name) }
-	key := s3Key{printed("AWS_ACCESS_KEY_ID"), printed("AWS_SECRET_ACCESS_KEY")}
+	m.await("podman logs ashlar 2>&1 | grep 'ashlar key create'")
+	key := m.createKey(inContainer)
 	m.createBucket(key)
 	kept := m.put(key)
 

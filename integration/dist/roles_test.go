@@ -122,7 +122,7 @@ func useCluster(r *reader) {
 	r.typed["you$"]++
 	you.must(inSession(command + " >console.log 2>&1 </dev/null &"))
 	you.await(`grep -F "$1" ~/console.log`, strings.TrimSpace(shown))
-	you.checkConsole(you.must(`grep -o 'http://.*/.*' ~/console.log | tail -1`))
+	you.checkConsole(you.must(inSession("ashlar console link http://127.0.0.1:7490 | grep -o 'http://.*/.*'")))
 
 	you.expect(inSession(`curl -sS --cacert ca.pem $AWS_ENDPOINT_URL/first/ca.pem`), "AccessDenied")
 	you.must(r.fill("ashlar login 10.0.0.1:7430 --role client --save ~/client.pem --token $(ashlar token create --role client)"))

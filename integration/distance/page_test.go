@@ -28,7 +28,6 @@ var (
 	// machineRow finds the name, the address and the site of a machine.
 	machineRow = regexp.MustCompile("(?m)^\\| `(\\w+)\\$` \\| `([\\d.]+)` \\| `(\\w+)` \\|$")
 	prompt     = regexp.MustCompile(`(?m)^(\w+)\$ (.*)$`)
-	printedKey = regexp.MustCompile(`(?s)AWS_ACCESS_KEY_ID=(\S+).*AWS_SECRET_ACCESS_KEY=(\S+)`)
 )
 
 // reader does what the page says. The WAN stands for the VPN.
@@ -100,14 +99,13 @@ func (r *reader) startServers() s3.OneKey {
 			token = join[len(join)-1]
 			continue
 		}
-		h.LaunchRole(words[0], words[1:]...)
-		wait.Until(r.t, "the server serves", func() bool { return strings.Contains(h.Output(), "serves S3") })
+		h.Start(words[1:]...)
 	}
-	key := printedKey.FindStringSubmatch(on[0].Output())
-	if key == nil {
+	key := on[0].Await().Key()
+	if key.Secret == "" {
 		r.t.Fatalf("the first machine has printed no key: %s", on[0].Output())
 	}
-	return s3.OneKey{ID: key[1], Secret: key[2]}
+	return key
 }
 
 // awaitHealth waits until the cluster is well, and survives a site.

@@ -54,9 +54,9 @@ func openTwoTerminals(t *testing.T, h *home) (server, user *terminal) {
 func followReadme(t *testing.T, h *home, page string) {
 	server, user := openTwoTerminals(t, h)
 	steps := pageSteps(t, page, "Run")
-	printed := slices.DeleteFunc(server.runServer(steps[0].command, "export AWS_SECRET_ACCESS_KEY"), func(line string) bool {
-		return line == "" || strings.HasPrefix(line, "time=")
-	})
+	screen := cluster.OpenTerminal(t)
+	server.typeCommand("exec " + steps[0].command + " >" + screen.Device.Name())
+	printed := slices.DeleteFunc(screen.ReadUntil("export AWS_SECRET_ACCESS_KEY"), func(line string) bool { return line == "" })
 	checkOutput(t, steps[0], printed)
 	for _, line := range printed {
 		if strings.HasPrefix(line, "  export ") {

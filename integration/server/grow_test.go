@@ -53,7 +53,7 @@ func TestThreeMachinesOutliveTheFirst(t *testing.T) {
 	program := openClient(t, filepath.Join(bays[0].dir, "login.pem"), one.Address+":7400")
 
 	// The first machine does not depend on the second.
-	line := []string{bays[3].dir, bays[4].dir, "--listen", two.Address, "--join", first.Join, "--token", first.Token}
+	line := append([]string{bays[3].dir, bays[4].dir, "--listen", two.Address}, one.JoinWords()...)
 	two.Start(line...)
 	awaitRoles(one, "[two] one one one")
 	awaitSpread(t, program, "one", "two")

@@ -25,8 +25,9 @@ func TestTheFirstOfTwoMachinesIsLost(t *testing.T) {
 	load := NewLoad(t, c)
 	load.Write(c, 8)
 
-	expect(t, two.Refused("disk", "--join", first.Join, "--token", first.Token), "needs --listen")
-	line := []string{"disk", "--listen", two.Address, "--join", first.Join, "--token", first.Token}
+	joinWords := one.JoinWords()
+	expect(t, two.Refused(append([]string{"disk"}, joinWords...)...), "needs --listen")
+	line := append([]string{"disk", "--listen", two.Address}, joinWords...)
 	second := two.Start(line...)
 	if second.Cluster != local.Cluster || second.Machine == first.Machine || second.SecretKey != "" {
 		t.Errorf("beside %+v: %+v", first, second)

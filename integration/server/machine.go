@@ -54,7 +54,6 @@ type Started struct {
 	Endpoints []string `json:"endpoints"`
 	AccessKey string   `json:"access_key"`
 	SecretKey string   `json:"secret_key"`
-	Join      string   `json:"join"`
 	Token     string   `json:"token"`
 }
 

@@ -45,7 +45,7 @@ type deployment struct {
 	s3 string
 	// secrets are those that the settings contain.
 	secrets []string
-	// printsSecrets is set if the standard output of a first start is the documented way to get a key or a token.
+	// printsSecrets is set if the standard output of a first start is the documented way to get the join tokens.
 	printsSecrets bool
 	// retire takes working disks out of the cluster, and returns their folders.
 	retire func() []string
@@ -284,13 +284,13 @@ func readChart(t *testing.T, pods ...string) (all []process, secrets []string) {
 var shortestStarts = map[string]func(*testing.T) *deployment{
 	"server": func(t *testing.T) *deployment {
 		d := newDeployment(t, "host1")
-		d.s3, d.printsSecrets = "http://127.0.0.1:7480", true
+		d.s3 = "http://127.0.0.1:7480"
 		d.runServers("data", process{host: "host1", args: strings.Fields("server data")})
 		return d
 	},
 	"server-for-a-cluster": func(t *testing.T) *deployment {
 		d := newDeployment(t, "host1")
-		d.s3, d.printsSecrets = "https://"+d.first.Address+":7480", true
+		d.s3 = "https://" + d.first.Address + ":7480"
 		d.runServers("data", process{host: "host1", args: strings.Fields("server data --listen host1")})
 		return d
 	},

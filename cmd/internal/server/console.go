@@ -95,7 +95,7 @@ func (s *runningServer) startConsole(ctx context.Context, c *client.Client) erro
 	cfg.Blockservers = s.openBlockservers(ctx, c)
 	history := overview.NewHistory(s.machine.Disks().FileOnFirst(disks.GrowthFile), s.traffic)
 	started, err := s.console.Start(ctx, cfg, history)
-	if err == nil && s.cfg.Interactive {
+	if err == nil && s.cfg.ShowsOperatorSecrets {
 		s.consoleLink = started.NewLink()
 	}
 	return err

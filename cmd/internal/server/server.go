@@ -72,11 +72,9 @@ type Config struct {
 	Provisioner Provisioner
 	Logins      Logins
 	Notifier    *notify.Notifier
-	// Interactive is true if Announce prints to a terminal. Any other output may be a log that others read for years,
-	// so it gets neither a recovery key nor a sign-in link.
-	Interactive bool
-	// IsJournal is true if Announce prints to systemd's journal, which gets no secret at all.
-	IsJournal bool
+	// ShowsKeys lets Announce get the secrets of new access keys. ShowsOperatorSecrets lets it get the recovery key, a
+	// join token and a sign-in link.
+	ShowsKeys, ShowsOperatorSecrets bool
 	// Announce is called once, when the server accepts S3 requests.
 	Announce func(Started) error
 	// Ready is called when the start is complete.
@@ -114,7 +112,7 @@ type Started struct {
 	Console, ConsoleLink string
 	// Websites is the URL pattern of bucket websites, or "" if none are served.
 	Websites string
-	// CreatedKeys are the keys whose secrets Setup has generated. With Config.IsJournal, they lack their secrets.
+	// CreatedKeys are the keys whose secrets Setup has generated. Without Config.ShowsKeys, they lack their secrets.
 	CreatedKeys []apply.Secret
 	// LacksKey means that a new store has no access key.
 	LacksKey bool
@@ -328,9 +326,12 @@ func (s *runningServer) announce(ctx context.Context) error {
 		s.logger.Warn(warning)
 	}
 	hasKey := s.cfg.Setup.HasKey() || s.cfg.Provisioner != nil
-	wishes := machine.Wishes{Key: !hasKey, RecoveryKey: s.cfg.Interactive, Invitation: len(s.cfg.Machine.Peers) == 0}
-	if s.cfg.IsJournal {
-		wishes = machine.Wishes{}
+	wishes := machine.Wishes{
+		Key:         s.cfg.ShowsKeys && !hasKey,
+		RecoveryKey: s.cfg.ShowsOperatorSecrets,
+		Invitation:  s.cfg.ShowsOperatorSecrets && len(s.cfg.Machine.Peers) == 0,
+	}
+	if !s.cfg.ShowsKeys {
 		for i := range s.createdKeys {
 			s.createdKeys[i].Secret = ""
 		}

@@ -42,7 +42,7 @@ type consoleFlags struct {
 // consoleStarted is the JSON output of `ashlar console` and `ashlar console link`.
 type consoleStarted struct {
 	Console string `json:"console"`
-	Link    string `json:"link"`
+	Link    string `json:"link,omitempty"`
 }
 
 // ConsoleCommand returns `ashlar console`.
@@ -51,8 +51,8 @@ func ConsoleCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "console",
 		Short: "Serve the web console, and print a link that signs you in",
-		Long: "console serves the web console for the cluster that your commands use, until you stop it. It prints a\n" +
-			"one-time link, which signs a browser in with your rights. Press Enter for another. If the cluster has TLS,\n" +
+		Long: "console serves the web console for the cluster that your commands use, until you stop it. In a terminal, it\n" +
+			"prints a one-time link, which signs a browser in with your rights. Press Enter for another. If the cluster has TLS,\n" +
 			"others can sign in with their keys, and by single sign-on if you are an operator.\n\n" +
 			"`ashlar server` and `ashlar dev` have a console already; `ashlar console link` signs you in to a server's console.",
 		Example: "  ashlar console\n  ashlar console --listen :7490 --https-cert console.pem --gateway https://s3.example.com",
@@ -109,9 +109,15 @@ func (f *consoleFlags) run(ctx context.Context, a *app.App) error {
 	if err != nil {
 		return err
 	}
-	if a.Screen.JSON {
+	// Without TLS, a link opens nothing that is closed, and no other command can make one.
+	switch showsLink := !a.TLS.IsSet() || mayPrintSecret(a, a.Out, a.Screen.JSON); {
+	case !showsLink && a.Screen.JSON:
+		err = a.Screen.PrintJSONLine(consoleStarted{Console: port.URL()})
+	case !showsLink:
+		a.Screen.Printf("The console is at %s\n\n%s", port.URL(), describeLinkCommand(port.URL()))
+	case a.Screen.JSON:
 		err = a.Screen.PrintJSONLine(consoleStarted{port.URL(), c.NewLink()})
-	} else {
+	default:
 		a.Screen.Printf("The console is at %s\n\n%s\nEnter prints another link. ^C stops the console.\n", port.URL(), describeLink(c.NewLink()))
 		go func() {
 			for lines := bufio.NewScanner(a.In); lines.Scan() && ctx.Err() == nil; {
@@ -123,6 +129,10 @@ func (f *consoleFlags) run(ctx context.Context, a *app.App) error {
 		scraper.Run(ctx)
 	}
 	return err
+}
+
+func describeLinkCommand(url string) string {
+	return "`ashlar console link " + url + "` signs you in to the console.\n\n"
 }
 
 func describeLink(link string) string {

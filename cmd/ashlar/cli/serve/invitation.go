@@ -16,22 +16,18 @@ type invitation role.Invitation
 
 // lineStyle has the words that differ between servers that are started by hand and services.
 type lineStyle struct {
-	isService                            bool
-	metaFolder, blockFolder, rootKeyFile string
+	program, metaFolder, blockFolder, rootKeyFile string
 }
 
 var (
-	byHand     = lineStyle{metaFolder: " --dir DIR", blockFolder: "DIR", rootKeyFile: "FILE"}
-	asServices = lineStyle{isService: true, blockFolder: service.DisksFolder + "DISK/blocks", rootKeyFile: service.SettingsFolder + "root.key"}
+	byHand     = lineStyle{program: "ashlar", metaFolder: " --dir DIR", blockFolder: "DIR", rootKeyFile: "FILE"}
+	asServices = lineStyle{program: "ashlar service", blockFolder: service.DisksFolder + "DISK/blocks", rootKeyFile: service.SettingsFolder + "root.key"}
 )
 
 // line returns the command that adds a server. All users of a machine can see the arguments of its processes, so a
-// server gets its token in a variable. `ashlar service` passes it on in the same way, and ends.
+// server gets its token in a variable.
 func (s lineStyle) line(role, flags, token string) string {
-	if s.isService {
-		return fmt.Sprintf("ashlar service %s%s --token %s", role, flags, token)
-	}
-	return fmt.Sprintf("%s=%s ashlar %s%s", config.EnvName(role+".token"), token, role, flags)
+	return fmt.Sprintf("%s=%s %s %s%s", config.EnvName(role+".token"), token, s.program, role, flags)
 }
 
 // describeForJournal says how to make the tokens, because they would stay in the journal.

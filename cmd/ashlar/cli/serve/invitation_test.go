@@ -48,9 +48,9 @@ func TestServiceGetsItsInvitationFromTheServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, line := range []string{
-		"  ashlar service metaserver --listen HOST --root-key-file /etc/ashlar/root.key --join h:7430 --token m\n",
-		"  ashlar service blockserver --data /srv/ashlar/DISK/blocks --listen HOST --root-key-file /etc/ashlar/root.key --join h:7430 --token b\n",
-		"  ashlar service s3 --listen HOST --join h:7430 --token g\n",
+		"  ASHLAR_METASERVER_TOKEN=m ashlar service metaserver --listen HOST --root-key-file /etc/ashlar/root.key --join h:7430\n",
+		"  ASHLAR_BLOCKSERVER_TOKEN=b ashlar service blockserver --data /srv/ashlar/DISK/blocks --listen HOST --root-key-file /etc/ashlar/root.key --join h:7430\n",
+		"  ASHLAR_S3_TOKEN=g ashlar service s3 --listen HOST --join h:7430\n",
 		"  ashlar login h:7430 --token o\n",
 	} {
 		if out := got.describe(asServices); !strings.Contains(out, line) {

@@ -12,7 +12,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/config"
-	"github.com/ashlar/ashlar/cmd/internal/app/terminal"
 	"github.com/ashlar/ashlar/cmd/internal/recovery/backup"
 	"github.com/ashlar/ashlar/cmd/internal/server"
 	"github.com/ashlar/ashlar/cmd/internal/server/control"
@@ -23,7 +22,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/server/notify"
 	"github.com/ashlar/ashlar/cmd/internal/server/recovery"
 	"github.com/ashlar/ashlar/cmd/internal/server/role"
-	"github.com/ashlar/ashlar/cmd/internal/server/systemd"
 	"github.com/ashlar/ashlar/internal/network/hostport"
 	"github.com/ashlar/ashlar/internal/security/atrest"
 	"github.com/ashlar/ashlar/metaserver"
@@ -150,15 +148,14 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 		return err
 	}
 	m.cfg.NoRequireKeys, m.cfg.NoMinIOAccess = config.IsTurnedOff(cmd, "require-keys"), config.IsTurnedOff(cmd, "minio-access")
-	// Do not print a recovery key unless the output is a terminal: other output may end up in a log that others can
-	// read.
-	m.cfg.NoRecoveryKey = !terminal.IsTerminal(a.Out)
-	isJournal := systemd.IsJournal(a.Out, a.Env) // StartService replaces a.Out
+	m.cfg.NoRecoveryKey = !mayPrintSecret(a, a.Out, false)
+	// Only --bootstrap and --restore-from make tokens, and ask for them. StartService replaces a.Out.
+	showsTokens := mayPrintSecret(a, a.Out, true)
 	var invited atomic.Pointer[invitation]
 	m.cfg.Invite = func(offer metaserver.Invitation) {
 		i := invitation{Invitation: offer, IsEncrypted: m.cfg.Keys.Root != nil}
 		lines := i.describe(byHand)
-		if isJournal {
+		if !showsTokens {
 			lines = i.describeForJournal(m.cfg.Dir)
 		}
 		_, _ = fmt.Fprint(a.Out, lines)

@@ -16,7 +16,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/config"
-	"github.com/ashlar/ashlar/cmd/internal/app/terminal"
 	"github.com/ashlar/ashlar/cmd/internal/minio/miniomode"
 	"github.com/ashlar/ashlar/cmd/internal/recovery/backup"
 	"github.com/ashlar/ashlar/cmd/internal/server"
@@ -25,7 +24,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/server/machine"
 	"github.com/ashlar/ashlar/cmd/internal/server/notify"
 	"github.com/ashlar/ashlar/cmd/internal/server/ports"
-	"github.com/ashlar/ashlar/cmd/internal/server/systemd"
 	"github.com/ashlar/ashlar/cmd/internal/setup/apply"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/security/atrest"
@@ -205,7 +203,8 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	cfg := server.Config{
 		Machine: f.cfg, RootKey: server.DropDestroyedKey(f.rootKey.WithCredential(a.Env), logger), Gateway: f.gateway.config(logger),
 		S3Listen: f.s3Listen, Console: f.console, StopWait: f.stopWait, Setup: setup, Logins: a, Notifier: notifier,
-		Interactive: terminal.IsTerminal(out), IsJournal: systemd.IsJournal(out, a.Env), Ready: service.Ready,
+		// With -o json, a program has asked for the result of the start.
+		ShowsKeys: mayPrintSecret(a, out, a.Screen.JSON), ShowsOperatorSecrets: mayPrintSecret(a, out, false), Ready: service.Ready,
 		Announce: func(s server.Started) error {
 			if f.minio != nil {
 				announceAsMinIO(cmd, a, logger, s)

@@ -70,7 +70,7 @@ func printWelcome(a *app.App, out io.Writer, w server.Started, region string) er
 	if w.ConsoleLink != "" {
 		b.WriteString(describeLink(w.ConsoleLink) + "\n")
 	} else if w.Console != "" {
-		fmt.Fprintf(b, "`ashlar console link %s` signs you in to the console.\n\n", w.Console)
+		b.WriteString(describeLinkCommand(w.Console))
 	}
 	if w.UsesClusterCA {
 		b.WriteString(caLines)
@@ -80,11 +80,11 @@ func printWelcome(a *app.App, out io.Writer, w server.Started, region string) er
 			formatClientLines(w.Endpoint, region, w.AccessKey, w.SecretKey))
 	}
 	if w.LacksKey {
-		b.WriteString("No access key was made, because its secret would stay in the journal. This makes one:\n\n  ashlar key create --name admin --allow 'all:*'\n\n")
+		b.WriteString("No access key was made, because its secret would stay in this log. This makes one:\n\n  ashlar key create --name admin --allow 'all:*'\n\n")
 	}
 	for _, key := range w.CreatedKeys {
 		if key.Secret == "" {
-			fmt.Fprintf(b, "The secret of the key %s of --setup would stay in the journal. This makes a new one:\n\n  ashlar key rotate %s\n\n",
+			fmt.Fprintf(b, "The secret of the key %s of --setup would stay in this log. This makes a new one:\n\n  ashlar key rotate %s\n\n",
 				protocol.Quote(key.Name), key.ID)
 			continue
 		}
@@ -100,7 +100,7 @@ func printWelcome(a *app.App, out io.Writer, w server.Started, region string) er
 	case w.First && w.RootKey != "":
 		b.WriteString("Only the root key opens the disks so far. No recovery key was made, because it would stay in this log: run `ashlar cluster recovery-key` now.\n\n")
 	case w.First:
-		b.WriteString("Backups need a recovery key. None was made, because it would stay in this log: run `ashlar cluster recovery-key`.\n\n")
+		b.WriteString("Backups need a recovery key to outlive this machine. None was made, because it would stay in this log: run `ashlar cluster recovery-key`.\n\n")
 	}
 	if w.Token != "" {
 		fmt.Fprintf(b, "This adds a machine. The token is for one machine and %.0f hours; `ashlar token create --machine` makes another.\n\n  %s\n\n",

@@ -34,7 +34,7 @@ func ServiceCommand(a *app.App) *cobra.Command {
 			"restore or a recovery. The service's user gets the root key and the mounted disks.",
 		Example: "  ashlar service server /srv/disk1 /srv/disk2 --listen host1\n" +
 			"  ashlar service metaserver --listen 10.0.0.1 --bootstrap\n" +
-			"  ashlar service blockserver --data /srv/ashlar/disk1/blocks --listen 10.0.0.4 --join 10.0.0.1:7430 --token ashlar-join.…\n" +
+			"  ASHLAR_BLOCKSERVER_TOKEN=ashlar-join.… ashlar service blockserver --data /srv/ashlar/disk1/blocks --listen 10.0.0.4 --join 10.0.0.1:7430\n" +
 			"  ashlar service s3 --cache 1GiB",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
