@@ -63,7 +63,24 @@ func (q *request) mayHaveBucketInHost() bool {
 }
 
 // findBucketInHost returns the existing bucket with which the host name begins, or "". Only a client with a key may learn that.
-func (q *request) findBucketInHost() (string, error) {
+func (q *request) findBucketInHost() (string, error) { return q.searchHost("") }
+
+// findOwnBucketInHost is findBucketInHost for the buckets of the caller's owner, so that no tenant can stop the requests of
+// another by creating one. Every write asks, so the result is cached.
+func (q *request) findOwnBucketInHost() (name string, err error) {
+	key := hostOf(q.http) + " " + q.caller()
+	name, isCached := q.gateway.hostedBuckets.Find(key)
+	if isCached {
+		return name, nil
+	}
+	if name, err = q.searchHost(q.caller()); err == nil {
+		q.gateway.hostedBuckets.Add(key, name)
+	}
+	return name, err
+}
+
+// searchHost considers the buckets of owner, or all if that is empty.
+func (q *request) searchHost(owner string) (string, error) {
 	if !q.verified || !q.mayHaveBucketInHost() {
 		return "", nil
 	}
@@ -78,7 +95,8 @@ func (q *request) findBucketInHost() (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if found && b.State != client.BucketAbsent {
+		isOfOwner := owner == "" || ownerOfBucket(b) == owner
+		if found && b.State != client.BucketAbsent && isOfOwner {
 			return name, nil
 		}
 	}
@@ -89,13 +107,26 @@ func (q *request) findBucketInHost() (string, error) {
 // alone proves nothing, because backups.example.com may be a gateway that has a bucket named backups.
 func (q *request) refuseBucketInHost() error {
 	if !q.lacksPartOfPath() {
-		return nil
+		return q.refuseWriteToOtherBucket()
 	}
 	name, err := q.findBucketInHost()
 	if name == "" {
 		return err
 	}
 	return forOperator{refuse("InvalidRequest", "the request would be taken for "+q.operation.name+q.adviseDomain(name))}
+}
+
+// refuseWriteToOtherBucket refuses a change if an unknown host name begins with one bucket, and the path with another.
+func (q *request) refuseWriteToOtherBucket() error {
+	isRead := q.http.Method == http.MethodGet || q.http.Method == http.MethodHead || q.http.Method == http.MethodOptions
+	if isRead || q.bucket == "" || q.operation.name == "CreateBucket" || !q.verified || !q.mayHaveBucketInHost() {
+		return nil
+	}
+	name, err := q.findOwnBucketInHost()
+	if name == "" || name == q.bucket {
+		return err
+	}
+	return forOperator{refuse("InvalidRequest", "the request would change the bucket "+q.bucket+q.adviseDomain(name))}
 }
 
 // lacksPartOfPath reports whether a request to the service is like one to a bucket, or one to a bucket like one to an object.

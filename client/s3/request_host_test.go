@@ -65,7 +65,7 @@ func TestBucketBeforeAKnownHost(t *testing.T) {
 		{"store.test", "/logs/c", "/logs/c"},
 		// No bucket can take the requests for a name of the gateway, whether it knows that name or not.
 		{"inner.store.test", "/logs/d", "/logs/d"},
-		{"gateway.other.test", "/logs/e", "/logs/e"},
+		{"tenants.other.test", "/logs/e", "/logs/e"},
 		{"gw1.store.test", "/logs/f", "/logs/f"},
 		{"tenants.store.test", "/logs/g", "/logs/g"},
 	} {
@@ -76,6 +76,15 @@ func TestBucketBeforeAKnownHost(t *testing.T) {
 		w.has(w.must(200, "GET", c.stored, ""), c.host)
 	}
 	w.must(404, "HEAD", "/logs/a", "")
+
+	// An unknown host that begins with one of the caller's buckets changes no other bucket.
+	for _, method := range []string{"PUT", "DELETE"} {
+		r := w.request(method, "/logs/c", "")
+		r.Host = "photos.other.test"
+		sign(r, w.key, time.Now(), "")
+		w.has(w.send(r), "--domain other.test")
+		w.has(w.must(200, "GET", "/logs/c", ""), "store.test")
+	}
 
 	r := w.request("GET", "/?list-type=2", "")
 	r.Host = "photos.store.test"
