@@ -92,6 +92,7 @@ type options struct {
 	removes      *pb.ObjectVersion
 	copied       bool
 	slowSource   bool
+	isWholeName  bool
 	blockSize    int
 	compression  *Compression
 	cutByContent bool
@@ -293,6 +294,11 @@ func WithProgress(fn func(done int64)) Option {
 // of a get is closed.
 func WithStats(s *Stats) Option {
 	return Option{"WithStats", verbPut | verbPull | verbCompose | verbGet, func(o *options) { o.stats = s }}
+}
+
+// WithName limits the emptying of a trash to the versions of one name.
+func WithName(name string) Option {
+	return Option{"WithName", verbEmptyTrash, func(o *options) { o.prefix, o.isWholeName = name, true }}
 }
 
 // WithPrefix limits a listing, or the emptying of a trash, to names that begin with

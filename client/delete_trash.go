@@ -119,6 +119,9 @@ func (c *Client) ListDeleted(ctx context.Context, bucket string, opts ...Option)
 
 func trashListRequest(v verb, bucket string, opts []Option) (*pb.TrashListRequest, error) {
 	o, err := applyListOptions(v, bucket, opts)
+	if o.isWholeName {
+		o.prefix += protocol.EndOfName
+	}
 	return &pb.TrashListRequest{
 		Bucket: bucket, Prefix: o.prefix, After: o.startAfter, AfterVersion: o.trashed, Limit: uint32(o.pageSize), Level: o.level.toWire(), Former: o.former,
 		WithSenders: o.withSenders,
@@ -146,7 +149,7 @@ func deletedFromWire(t *pb.TrashedObject) (DeletedObject, error) {
 }
 
 // EmptyTrash deletes the trash of bucket permanently, whether objects are due or not;
-// WithPrefix limits it to some names. It goes through the names once, in order. An object
+// WithPrefix or WithName limits it. It goes through the names once, in order. An object
 // that enters the trash meanwhile stays if its name has already been passed. If there is
 // an error, the result counts what was deleted before it.
 func (c *Client) EmptyTrash(ctx context.Context, bucket string, opts ...Option) (Emptied, error) {

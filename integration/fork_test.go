@@ -36,6 +36,12 @@ func startCopier(t *testing.T) copier {
 
 func (c copier) run(args ...string) string { return runCommand(c.t, c.ctx, c.cluster, args...) }
 
+// setCopies gives a name its replication factor without creating the bucket.
+func (c copier) setCopies(bucket string, copies int) {
+	_, err := c.sdk.SetBucket(c.ctx, bucket, client.BucketChange{Redundancy: &copies})
+	c.must(err)
+}
+
 func (c copier) counters() *pb.Counters {
 	status, err := c.sdk.Status(c.ctx)
 	c.must(err)
@@ -137,8 +143,8 @@ func (c copier) testCodedFork() {
 // job. Another one outlives its command, its leader and the objects of its source.
 func (c copier) testWaitingFork() {
 	content := fixedBytes(64 << 10)
-	c.run("bucket", "set", "cache", "--copies", "1")
-	c.run("bucket", "set", "ledger", "--copies", "3")
+	c.setCopies("cache", 1)
+	c.setCopies("ledger", 3)
 	c.run("resync", "pause")
 	_, err := c.sdk.Put(c.ctx, "cache", "large", bytes.NewReader(content[1:]))
 	c.must(err)
@@ -170,7 +176,7 @@ func (c copier) testWaitingFork() {
 	}
 	c.deleteBucket("ledger")
 
-	c.run("bucket", "set", "ledger", "--copies", "3") // A name keeps only more copies than the cluster's default.
+	c.setCopies("ledger", 3) // A name keeps only more copies than the cluster's default.
 	c.run("bucket", "fork", "cache", "ledger", "--no-wait")
 	job := "fork-" + c.awaitWaitingJob().String()
 	c.run("rm", "-r", "cache/")
@@ -198,8 +204,8 @@ func TestForkInARestoredBackup(t *testing.T) {
 	c.run("resync", "pause")
 	content, jobs := fixedBytes(64<<10), map[string]client.Version{}
 	for i, source := range []string{"stays", "goes"} {
-		c.run("bucket", "set", source, "--copies", "1")
-		c.run("bucket", "set", source+"-fork", "--copies", "3")
+		c.setCopies(source, 1)
+		c.setCopies(source+"-fork", 3)
 		_, err := c.sdk.Put(c.ctx, source, "large", bytes.NewReader(content[i:]))
 		c.must(err)
 		jobs[source], err = c.sdk.ForkBucket(c.ctx, source, source+"-fork", client.Fork{})

@@ -167,7 +167,7 @@ func (c copier) testWaitingJob() {
 	const objects = protocol.MaxPendingCopies + 20
 	all := fixedBytes(16 << 10)
 	run := func(args ...string) string { return runCommand(c.t, c.ctx, c.cluster, args...) }
-	run("bucket", "set", "cache", "--copies", "1")
+	run("bucket", "create", "cache", "--copies", "1")
 	run("resync", "pause")
 	_, err := c.sdk.Put(c.ctx, "cache", "-small", strings.NewReader("needs no block"))
 	c.must(err)

@@ -154,7 +154,7 @@ func TestRedundancyPerBucket(t *testing.T) {
 	defer func() { _ = s.sdk.Close() }()
 	s.runCommand("gc", "set", "--grace", "0s")
 	s.runCommand("node", "settings", "--down-after", "1s", "--away-after", "2s")
-	s.runCommand("bucket", "set", "single", "--copies", "1")
+	s.runCommand("bucket", "create", "single", "--copies", "1")
 	if text := s.runCommand("bucket", "create", "sure", "--copies", "5"); contains(text, "warning") {
 		t.Errorf("five nodes are enough, but: %s", text)
 	}

@@ -48,6 +48,10 @@ func CheckPrefix(prefix string) error {
 	return checkNameText("a name", prefix)
 }
 
+// EndOfName ends the prefix of a request to empty the trash if it is a whole name. No name has this byte, so an older
+// metaserver refuses the request instead of deleting more.
+const EndOfName = "\x00"
+
 // CheckContentType accepts up to MaxContentTypeLength bytes of printable ASCII, including
 // the empty string.
 func CheckContentType(s string) error {

@@ -128,7 +128,7 @@ var tasks = []struct {
 	}},
 	{"expire or find old objects", []guess{
 		{tool: "mc", line: "ilm rule add photos --expire-days 30", leadsTo: `ashlar lifecycle set`},
-		{tool: "restic", line: "bucket set videos --trash 1y", shows: `trash +366d`},
+		{tool: "restic", line: "bucket create yearly --trash 1y", shows: `trash +366d`},
 		{tool: "rclone", line: "find photos --max-age 1y", leadsTo: `--newer-than`},
 		{tool: "rclone", line: "find photos --newer-than 1y", shows: `cat.jpg`},
 	}},

@@ -25,10 +25,15 @@ import (
 // More limits have marks in their names.
 func (w *world) plantLimits() {
 	mark := func() string { return w.newMark(access.Identities, nobodys) }
-	for _, owner := range []string{victim, neighbour, protocol.DefaultOwner, mark()} {
+	for _, owner := range []string{victim, protocol.DefaultOwner} {
 		w.machine.Run("limit", "set", "--owner", owner, "--quota", "1TiB", "--requests", "100000", "--bandwidth", "1GiB")
 	}
-	for _, ref := range []*pb.IdentityRef{identities.UserLimit(victim, mark()), identities.KeyLimit(mark())} {
+	absent := identities.OwnerLimit(neighbour) // It may have no bucket and no user yet, and the command would refuse it.
+	w.putIdentity(&pb.Identity{
+		Kind: absent.GetKind(), Owner: absent.GetOwner(), Name: absent.GetName(),
+		Limit: &pb.Limit{QuotaBytes: 1 << 40, RequestsPerSecond: 100_000, BytesPerSecond: 1 << 30},
+	})
+	for _, ref := range []*pb.IdentityRef{identities.OwnerLimit(mark()), identities.UserLimit(victim, mark()), identities.KeyLimit(mark())} {
 		w.putIdentity(&pb.Identity{Kind: ref.GetKind(), Owner: ref.GetOwner(), Name: ref.GetName(), Limit: &pb.Limit{RequestsPerSecond: 1}})
 	}
 }

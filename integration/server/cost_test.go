@@ -83,10 +83,10 @@ func TestLostMachinesCostWhatWasSaid(t *testing.T) {
 	}
 	m := all[1]
 	awaitStatus(m, "three machines vote", func(s status) bool { return s.voters() == 3 && len(s.Metaservers) == 3 && len(s.Blockservers) == 6 })
-	wait.Until(t, "the code fits", func() bool { _, err := m.Try("bucket", "set", "locked", "--code", "4+2"); return err == nil })
 	m.Run("bucket", "create", "locked")
+	wait.Until(t, "the code fits", func() bool { _, err := m.Try("bucket", "set", "locked", "--code", "4+2"); return err == nil })
 	m.Run("bucket", "set", "locked", "--lock", "--retention", "compliance:1d")
-	m.Run("bucket", "set", "trashed", "--code", "4+2", "--trash", "1d")
+	m.Run("bucket", "create", "trashed", "--code", "4+2", "--trash", "1d")
 	m.Run("bucket", "create", "pinned")
 	m.Run("bucket", "set", "pinned", "--code", "4+2", "--trash", "off")
 	m.Run("gc", "set", "--code-after", "1s")
@@ -150,7 +150,7 @@ func TestALostDiskNeedsConsentForItsLastCopies(t *testing.T) {
 	m := NewMachine(t, ashlar, nil)
 	m.Start("a", "b", "c")
 	awaitStatus(m, "three disks vote", func(s status) bool { return s.voters() == 3 && s.hasCopies(3) })
-	m.Run("bucket", "set", "single", "--copies", "1")
+	m.Run("bucket", "create", "single", "--copies", "1")
 	putFiles(t, m, "single", 1, 40)
 	putFiles(t, m, "triple", 2, 4)
 	awaitStatus(m, "all have their copies", func(s status) bool { return s.hasCopies(3) })

@@ -38,6 +38,7 @@ func TestAStandInKeepsKeysApart(t *testing.T) {
 	m.Run("resync", "pause", "code")
 	contents := map[string][]byte{"mine": randomBytes(100_000), "theirs": randomBytes(100_000)}
 	for bucket, content := range contents {
+		m.Run("bucket", "create", bucket)
 		wait.Until(t, "the code to be accepted", func() bool {
 			_, err := m.Try("bucket", "set", bucket, "--code", "2+1")
 			return err == nil

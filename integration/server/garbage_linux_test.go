@@ -27,7 +27,7 @@ func TestGarbageNeverFillsTheDisk(t *testing.T) {
 		name, grace string
 		// isShared means that the metadata fills up with the blocks, and so its reserve is reached first.
 		isShared bool
-	}{{"metadata on the same disk", "10m", true}, {"a capacity", "10m", false}, {"a capacity and a long grace period", "48h", false}} {
+	}{{"metadata on the same disk", "0h10m", true}, {"a capacity", "0h10m", false}, {"a capacity and a long grace period", "48h", false}} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
 			folder := fmt.Sprintf("%s=%dMiB", dir, diskSize>>20)

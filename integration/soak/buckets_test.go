@@ -27,7 +27,7 @@ var buckets = []string{backups, cache, archive, documents}
 const lifecycleRules = "- {id: catalog, prefix: catalog, keep-noncurrent: 3}\n"
 
 func shortenPeriods(m *server.Machine) {
-	m.Run("gc", "set", "--grace", "10s", "--code-after", "10s", "--recode-within", "1m", "--audit-rows", fmt.Sprint(auditRows))
+	m.Run("gc", "set", "--grace", "10s", "--code-after", "10s", "--recode-within", "0h1m", "--audit-rows", fmt.Sprint(auditRows))
 }
 
 // createBuckets needs only what the last release has.
@@ -36,12 +36,12 @@ func createBuckets(t *testing.T, m *server.Machine, receiver string) {
 	for _, name := range buckets {
 		m.Run("bucket", "create", name)
 	}
-	m.Run("bucket", "set", backups, "--lock", "--cut", "by-content", "--feed", "1m")
+	m.Run("bucket", "set", backups, "--lock", "--cut", "by-content", "--feed", "0h1m")
 	must(t, os.WriteFile(filepath.Join(m.Dir, "rules.yaml"), []byte(lifecycleRules), 0o600))
 	m.Run("lifecycle", "set", backups, "rules.yaml")
 	m.Run("bucket", "set", cache, "--quota", fmt.Sprint(cacheQuota))
 	m.Run("bucket", "set", archive, "--code", "4+2", "--code-writes", "on", "--trash", "20s")
-	m.Run("bucket", "set", documents, "--trash", "30s", "--feed", "1m", "--snapshots", "every=1m,last=3")
+	m.Run("bucket", "set", documents, "--trash", "30s", "--feed", "0h1m", "--snapshots", "every=0h1m,last=3")
 	m.Run("webhook", "set", "receiver", receiver, "--batch", "20")
 	m.Run("webhook", "subscribe", "receiver", documents)
 }

@@ -123,6 +123,12 @@ func LoneMinutes(text string) int {
 	return int(n)
 }
 
+// MayMeanMonths reports whether a duration has lone minutes whose number is usual for months.
+func MayMeanMonths(text string) bool {
+	n := LoneMinutes(text)
+	return n > 0 && n <= monthsInYear || n == 18 || n == 24 || n == 36
+}
+
 // Duration prints a duration exactly, in a form that ParseDuration reads. Whole days are printed
 // as in 7d.
 func Duration(d time.Duration) string {

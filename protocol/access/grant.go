@@ -149,10 +149,15 @@ func (g Grant) Path() string {
 	return g.Prefix
 }
 
+// HasName reports whether the path of g covers the object with this name.
+func (g Grant) HasName(name string) bool {
+	return strings.HasPrefix(name, g.Prefix) || g.IsPlace && name == g.Path()
+}
+
 // hasNamesOf reports whether g covers the object of q, or all names with its prefix.
 func (g Grant) hasNamesOf(q Request) bool {
 	isOneObject := q.Action.IsOnObject() && !q.IsPrefix
-	return q.IsAnyName || strings.HasPrefix(q.Name, g.Prefix) || isOneObject && g.IsPlace && q.Name == g.Path()
+	return q.IsAnyName || strings.HasPrefix(q.Name, g.Prefix) || isOneObject && g.HasName(q.Name)
 }
 
 // encloses reports whether g covers all buckets and names that other covers.

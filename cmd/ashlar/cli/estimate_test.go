@@ -107,14 +107,14 @@ func TestListInExcludeStopsCopiesAndDeletions(t *testing.T) {
 	tier.Need(t, tier.CI)
 	t.Parallel()
 	dir := writeEstimatedFolder(t)
-	if code, _, stderr := runAlone(t, "estimate", dir, "--exclude", "*.a,*.b"); code != 0 || !strings.Contains(stderr, "is one pattern") {
+	if code, _, stderr := runAlone(t, "estimate", dir, "--exclude", "*.a,*.b"); code != 2 || !strings.Contains(stderr, "looks like several patterns") {
 		t.Errorf("estimate: exit %d: %s", code, stderr)
 	}
 	// Each line has a second mistake, which stops it before it needs a cluster.
 	for line, want := range map[string]string{
 		"rm -r docs --no-wait":        "looks like several patterns",
 		"sync a b --delete":           "looks like several patterns",
-		"sync a b --delete --dry-run": "does not guess",
+		"sync a b --delete --dry-run": "looks like several patterns",
 		"sync a b":                    "looks like several patterns",
 		"cp -r a b --no-wait":         "looks like several patterns",
 	} {

@@ -145,13 +145,11 @@ func (a *App) ApplySettings(cmd *cobra.Command) error {
 	a.hasGivenTimeout = config.IsGiven(cmd, "connect-timeout")
 	a.useLogin(cmd)
 	config.WarnOfMistyped(cmd.Root(), a.Environ(), places.Warn)
-	config.WarnOfLists(cmd, places.Warn)
-	config.WarnOfMinutes(cmd, places.Warn)
 	a.Screen.Warn(warnings...)
 	if a.noProgress {
 		a.Screen.Live = false
 	}
-	return nil
+	return config.RefuseAmbiguous(cmd)
 }
 
 // CheckOutput refuses an unknown output format.

@@ -128,7 +128,7 @@ func TestSearch(t *testing.T) {
 			t.Errorf("%s finds %q", query, found)
 		}
 	}
-	s.Get(s.url("", "newer-than", "6m")).Expect(200, "6m means 6 minutes")
+	s.Get(s.url("", "newer-than", "6m")).Expect(400, "6m is ambiguous")
 	s.Get(s.url("", "newer-than", "2020-01-01 01:00:00+01:00")).Expect(200, "a/b/photo.jpg")
 	s.Get(s.url("", "larger", "much")).Expect(200, "larger: ")
 	s.Get(s.link(s.Get(s.url("", "q", "photo")), "name=")).Expect(200, "a/b/photo.jpg")

@@ -157,7 +157,7 @@ func testCode(s settingsSite) {
 	s.Post(s.url("/code"), "value", "off", "accept-zone-loss", "on").Expect(400, "together with an erasure code")
 	s.Post(s.url("/code"), "value", "2+1").Expect(200, "2+1: 1.5 times the size").ExpectNo("/settings/copies")
 	s.Post(s.url("/copies"), "value", "default").Expect(400, "turn it off first")
-	s.Post(s.url("/trash"), "value", "6m").Expect(200, "6m means 6 minutes")
+	s.Post(s.url("/trash"), "value", "6m").Expect(400, "6m is ambiguous")
 	s.Post(s.url("/trash"), "value", "7d").Expect(200)
 	if code := s.settings().Code; code.String() != "2+1" {
 		s.Errorf("other settings have changed the code to %s", code)

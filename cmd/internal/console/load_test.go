@@ -76,6 +76,10 @@ func TestLimits(t *testing.T) {
 
 	const user = "/load/limit?scope=user&name=ann&owner=acme"
 	operator.Get(user).Expect(200, "There is no such user yet", "exempt are console pages").ExpectNo("Size quota")
+	operator.Post(user, "bandwidth", "2MiB/s").Expect(404, "no such user")
+	_, err = admin.New(c.Client).PutIdentity(t.Context(), &pb.IdentityPutRequest{Identity: &pb.Identity{Kind: identities.User, Owner: "acme", Name: "ann"}})
+	consoletest.Must(t, err)
+	operator.Post(user, "bandwidth", "2Mb/s").Expect(400, "is ambiguous")
 	operator.Post(user, "bandwidth", "2MiB/s").Expect(200, "user ann of acme off 2 MiB/s")
 	operator.Post("/load/limit?scope=key&name="+key.ID, "requests", "50").Expect(200, "key "+key.ID+" (test) 50/s off", "acme")
 	operator.Post(user, "bandwidth", "off").Expect(200, key.ID).ExpectNo("acme")

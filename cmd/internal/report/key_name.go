@@ -13,32 +13,42 @@ import (
 // maxShownKeys bounds the keys that a message names.
 const maxShownKeys = 5
 
-// FindKey returns the key that has this id or, failing that, the only key with this name. If there is none, its error is
-// NotFound. Its errors do not show input, which may be a secret.
+// IDMarker begins the id of a key where a name is accepted too. No id has a colon.
+const IDMarker = "id:"
+
+// FindKey returns the only key that has input as its id or its name. If there is none, its error is NotFound. Its errors
+// do not show an unknown input, which may be a secret.
 func FindKey(ctx context.Context, c *admin.Client, input string) (*pb.KeyInfo, error) {
 	if input == "" { // Keys without a name must not match.
 		return nil, errNoKey()
 	}
-	key, err := c.Key(ctx, input)
-	if kind := protocol.KindOf(err); kind != protocol.NotFound && kind != protocol.InvalidArgument {
+	id, isMarked := strings.CutPrefix(input, IDMarker)
+	key, err := c.Key(ctx, id)
+	if kind := protocol.KindOf(err); isMarked || err != nil && kind != protocol.NotFound && kind != protocol.InvalidArgument {
 		return key, err
 	}
-	named, err := ListKeysNamed(ctx, c, input)
+	hasID := err == nil
+	named, err := listKeysNamed(ctx, c, input)
 	switch {
 	case err != nil:
 		return nil, err
+	case hasID && len(named) > 0:
+		return nil, protocol.Errorf(protocol.InvalidArgument, "%s is the id of one key and the name of another, so nothing was done; "+
+			"write %s for the first, or %s for the key with that name", id, IDMarker+id, joinKeyIDs(named))
+	case hasID:
+		return key, nil
 	case len(named) == 0:
 		return nil, errNoKey()
 	case len(named) > 1:
 		return nil, protocol.Errorf(protocol.InvalidArgument, "%d keys have this name, so nothing was done; give one id, such as %s. `ashlar key list` shows all",
-			len(named), JoinKeyIDs(named))
+			len(named), joinKeyIDs(named))
 	}
 	return named[0], nil
 }
 
-// ListKeysNamed returns the keys that have name as their name, but not as their id. The form of a generated id is never a
+// listKeysNamed returns the keys that have name as their name, but not as their id. The form of a generated id is never a
 // name, so that the id of a revoked key cannot lead to another key.
-func ListKeysNamed(ctx context.Context, c *admin.Client, name string) (named []*pb.KeyInfo, _ error) {
+func listKeysNamed(ctx context.Context, c *admin.Client, name string) (named []*pb.KeyInfo, _ error) {
 	if access.CheckID(name) == nil {
 		return nil, nil
 	}
@@ -53,8 +63,8 @@ func ListKeysNamed(ctx context.Context, c *admin.Client, name string) (named []*
 	return named, nil
 }
 
-// JoinKeyIDs names some of the keys as alternatives.
-func JoinKeyIDs(keys []*pb.KeyInfo) string {
+// joinKeyIDs names some of the keys as alternatives.
+func joinKeyIDs(keys []*pb.KeyInfo) string {
 	var ids []string
 	for _, k := range keys[:min(len(keys), maxShownKeys)] {
 		ids = append(ids, k.GetId())

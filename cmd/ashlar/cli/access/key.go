@@ -17,7 +17,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/config"
 	"github.com/ashlar/ashlar/cmd/internal/app/keyfile"
-	"github.com/ashlar/ashlar/cmd/internal/app/literal"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/cmd/internal/report/s3client"
 	"github.com/ashlar/ashlar/cmd/internal/setup/apply"
@@ -150,7 +149,6 @@ func (r *keyRights) parse(a *app.App, cmd *cobra.Command) (q *pb.KeyImportReques
 		}
 		q.Grants = append(q.Grants, g)
 	}
-	a.Screen.Warn(literal.WarnOfGrants(r.allow...)...)
 	if r.owner != "" || config.IsGiven(cmd, "owner") {
 		q.Owner = new(string)
 		if *q.Owner, err = bucketsetting.ParseOwner(r.owner); err != nil {
@@ -314,9 +312,6 @@ func keyRotateCommand(a *app.App) *cobra.Command {
 				return err
 			}
 			return withKey(cmd.Context(), a, args[0], func(ctx context.Context, c *admin.Client, id string) error {
-				if id == args[0] {
-					cmdutil.WarnOfKeysNamed(ctx, a, c, id, false)
-				}
 				return showSecret(a, save, "", func() (*pb.KeyInfo, string, error) {
 					resp, err := rotateKey(ctx, a, c, id, time.Duration(keepMs)*time.Millisecond)
 					return resp.GetKey(), resp.GetSecret(), err
@@ -350,9 +345,6 @@ func keyRevokeCommand(a *app.App) *cobra.Command {
 			"even on open connections.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withKey(cmd.Context(), a, args[0], func(ctx context.Context, c *admin.Client, id string) error {
-				if id == args[0] {
-					cmdutil.WarnOfKeysNamed(ctx, a, c, id, true)
-				}
 				if err := c.RevokeKey(ctx, id); err != nil {
 					return err
 				}

@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/config"
+	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/cmd/internal/setup/identitysetting"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
@@ -61,7 +63,9 @@ func parseLimitFlags(a *app.App, cmd *cobra.Command, ref *pb.IdentityRef) (ident
 		if err != nil {
 			return nil, protocol.Errorf(protocol.InvalidArgument, "--%s must be %w", f.Name, err)
 		}
-		a.Screen.Warn(f.Warn(input)...)
+		if err := f.CheckUnit(input); err != nil {
+			return nil, err
+		}
 		values[f] = n
 	}
 	if len(values) == 0 {
@@ -71,6 +75,9 @@ func parseLimitFlags(a *app.App, cmd *cobra.Command, ref *pb.IdentityRef) (ident
 }
 
 func setLimit(ctx context.Context, a *app.App, c *admin.Client, ref *pb.IdentityRef, edit func(*pb.Limit)) error {
+	if err := identitysetting.RefuseAbsent(ctx, c, ref); err != nil {
+		return err
+	}
 	usage, exists, unread := identitysetting.FindLimited(ctx, c, ref)
 	limit, _, err := c.SetLimit(ctx, ref, edit)
 	if err != nil {
@@ -144,12 +151,16 @@ func runForLimit(a *app.App, cmd *cobra.Command, run func(*pb.IdentityRef) error
 	return cmd
 }
 
-// findLimitedKey returns the id for --key. A limit that was stored under the name of a key can still be removed.
+// findLimitedKey returns the id for --key. A limit that was stored under the name of a key can still be removed. A key
+// that only a gateway has needs report.IDMarker.
 func findLimitedKey(cmd *cobra.Command, a *app.App, c *admin.Client, input string) (string, error) {
 	if cmd.Name() == "rm" && input != "" {
 		if _, err := c.Identity(cmd.Context(), identities.KeyLimit(input)); err == nil {
 			return input, nil
 		}
+	}
+	if cmd.Name() == "set" && !strings.HasPrefix(input, report.IDMarker) {
+		return cmdutil.FindKeyID(cmd.Context(), a, c, input)
 	}
 	return cmdutil.ResolveKeyName(cmd.Context(), a, c, input)
 }

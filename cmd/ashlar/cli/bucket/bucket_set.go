@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"context"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -111,6 +112,9 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 				return err
 			}
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
+				if err := refuseUnknownBucket(cmd.Context(), c, cmdutil.BucketArgument(args)); err != nil {
+					return err
+				}
 				err := redundancy.ShowPlan(a, func(hasConsent bool) (*pb.RedundancyPlan, error) {
 					change.AcceptLessRedundancy = hasConsent
 					return c.PlanRedundancy(cmd.Context(), cmdutil.BucketArgument(args), change)
@@ -118,7 +122,6 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 				if err != nil || redundancy.DryRun {
 					return err
 				}
-				wasAbsent, question := report.CheckAbsent(cmd.Context(), c, cmdutil.BucketArgument(args))
 				replaced := apply.ReadReplaced(cmd.Context(), c, cmdutil.BucketArgument(args), change)
 				b, err := c.SetBucket(cmd.Context(), cmdutil.BucketArgument(args), change, conditions...)
 				if err != nil {
@@ -126,9 +129,6 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 				}
 				for _, list := range replaced {
 					cmdutil.NoteDropped(a, list.Noun, list.Before, list.After)
-				}
-				if wasAbsent {
-					defer a.Screen.Notef("ashlar: warning: there was no bucket %s, so these settings are for a new bucket%s", b.Name, question)
 				}
 				return printChangedBucket(cmd.Context(), a, c, b, change)
 			})
@@ -138,6 +138,19 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 	redundancy.Bind(cmd)
 	cmd.Flags().StringVar(&ifVersion, "if-version", "", "only if the settings still have this `version`, as bucket show prints it; 0.0 if it prints none")
 	return cmd
+}
+
+// refuseUnknownBucket keeps settings from going to a mistyped name. An emptied bucket is known by what it has left.
+func refuseUnknownBucket(ctx context.Context, c *client.Client, bucket string) error {
+	err := app.CheckBucketExists(ctx, c, bucket)
+	if kind := protocol.KindOf(err); kind != protocol.NotFound && kind != protocol.Unauthorized {
+		return err
+	}
+	isAbsent, question := report.CheckAbsent(ctx, c, bucket)
+	if !isAbsent && protocol.KindOf(err) == protocol.Unauthorized { // The key may change the settings without reading them.
+		return nil
+	}
+	return protocol.Errorf(protocol.NotFound, "there is no bucket %s, and `ashlar bucket create` takes the same flags for a new one%s", bucket, question)
 }
 
 func refuseNoChange() error {

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -18,6 +19,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
 )
 
 // maxHeldProblems limits the problems that an import buffers for its summary. Further ones are printed
@@ -94,7 +96,7 @@ func ImportCommand(a *app.App) *cobra.Command {
 			if isExport(args[0]) {
 				return f.importExport(cmd, a, args[0], m, places)
 			}
-			if err := checkVerify(m); err != nil {
+			if err := cmp.Or(checkVerify(m), readPrefixes(m, places)); err != nil {
 				return err
 			}
 			if m.Source, err = f.source.Read(a, args[0]); err != nil {
@@ -113,7 +115,7 @@ func ImportCommand(a *app.App) *cobra.Command {
 	cmdutil.BindRetry(cmd, a)
 	cmdutil.BindBandwidth(cmd, a, &f.source.BytesPerSecond)
 	flags.StringVar(&f.at, "at", "", "restore this `run` of an export: its number, a time, or a time ago such as 2d (default: the latest)")
-	flags.StringVar(&f.match, "match", "", "`kind` of the names to restore from an export: exact, or prefix (the default, unless --overwrite finds both)")
+	flags.StringVar(&f.match, "match", "", "`kind` of the names to restore from an export: exact, or prefix (default: that object and that folder)")
 	flags.BoolVar(&f.keys, "keys", false, "also restore an export's keys, identities, owners' quotas and rate limits")
 	flags.BoolVar(&f.allKeys, "all-keys", false, "like --keys, if only some buckets are named; it restores the keys of the whole cluster")
 	flags.BoolVar(&f.acceptOldKeys, "accept-old-keys", false, "with --keys, restore keys and rights that may have been revoked after their export")
@@ -156,6 +158,20 @@ func parsePlaces(args []string, into string) (places []s3.ImportPlace, err error
 		places = append(places, s3.ImportPlace{Bucket: bucket, Prefix: prefix, Into: into})
 	}
 	return places, nil
+}
+
+// readPrefixes turns the paths of places into the prefixes that a source lists. A source cannot list one object and one
+// folder, so an import that replaces or deletes refuses a path without a slash or a star.
+func readPrefixes(m s3.Import, places []s3.ImportPlace) error {
+	for i, p := range places {
+		if place := (access.Grant{}).WithPath(p.Prefix); place.IsPlace && (m.Overwrite || m.Delete) {
+			name := p.Bucket + "/" + p.Prefix
+			return protocol.Errorf(protocol.InvalidArgument, "%s is ambiguous; write %s for the folder, or %s for all names that begin with it",
+				protocol.Quote(name), protocol.Quote(name+"/"), protocol.Quote(name+"*"))
+		}
+		places[i].Prefix = strings.TrimSuffix(p.Prefix, "*")
+	}
+	return nil
 }
 
 func runImport(ctx context.Context, a *app.App, m s3.Import, places []s3.ImportPlace) error {

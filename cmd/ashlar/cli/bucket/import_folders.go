@@ -43,7 +43,7 @@ func splitDrives(args []string) (drives, buckets []string) {
 // importFolders imports from a stopped MinIO: the named buckets, or else all buckets and the identities.
 func (f *importFlags) importFolders(cmd *cobra.Command, a *app.App, m s3.Import, drives, buckets []string) error {
 	places, err := parsePlaces(buckets, f.into)
-	if err := cmp.Or(err, checkVerify(m), checkFolderFlags(cmd, len(buckets) > 0)); err != nil {
+	if err := cmp.Or(err, checkVerify(m), readPrefixes(m, places), checkFolderFlags(cmd, len(buckets) > 0)); err != nil {
 		return err
 	}
 	folders, variables, err := readMinIOSecrets(cmd, a)

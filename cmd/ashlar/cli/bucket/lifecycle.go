@@ -81,7 +81,7 @@ func lifecycleSetCommand(a *app.App) *cobra.Command {
 }
 
 func readRulesFile(a *app.App, path string) (rules lifecycle.Config, err error) {
-	defer func() { a.Screen.Warn(apply.WarnOfLifecycle(rules)...) }()
+	defer func() { err = cmp.Or(err, apply.ReadLifecyclePrefixes(rules)) }()
 	if path == "-" {
 		return apply.ReadLifecycle("standard input", a.In)
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/location"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
 )
 
 // TrashCommand makes `ashlar trash`.
@@ -24,10 +26,11 @@ func TrashCommand(a *app.App) *cobra.Command {
 	}
 	var former bool
 	empty := &cobra.Command{
-		Use:   "empty BUCKET[/PREFIX]",
+		Use:   "empty BUCKET[/PLACE]",
 		Short: "Permanently delete objects in the trash",
-		Long: "empty deletes the objects in the trash of a bucket at once, or only those whose names begin with\n" +
-			"PREFIX. You cannot undo this. The disk space is freed in the background.",
+		Long: "empty deletes the objects in the trash of a bucket at once, or only those of a place: log is the\n" +
+			"object log and the folder log/, and log* all names that begin with log.\n" +
+			"You cannot undo this. The disk space is freed in the background.",
 		Example: "  ashlar trash empty docs\n  ashlar trash empty docs/2024/",
 		Args:    cobra.ExactArgs(1),
 		RunE: cmdutil.On(a, location.ParsePrefix, func(ctx context.Context, c *client.Client, o location.Object) error {
@@ -43,7 +46,18 @@ func emptyTrash(ctx context.Context, a *app.App, c *client.Client, o location.Ob
 	if err := app.CheckBucketExists(ctx, c, o.Bucket); err != nil {
 		return err
 	}
-	done, err := c.EmptyTrash(ctx, o.Bucket, cmdutil.WithFormer(former, client.WithPrefix(o.Key))...)
+	place := access.Grant{}.WithPath(o.Key)
+	o.Key = place.Prefix
+	var object, done client.Emptied
+	var err error
+	if place.IsPlace {
+		object, err = c.EmptyTrash(ctx, o.Bucket, cmdutil.WithFormer(former, client.WithName(place.Path()))...)
+	}
+	if err == nil && len(place.Prefix) <= protocol.MaxNameLength {
+		done, err = c.EmptyTrash(ctx, o.Bucket, cmdutil.WithFormer(former, client.WithPrefix(place.Prefix))...)
+	}
+	done.Objects += object.Objects
+	done.Bytes += object.Bytes
 	if err != nil {
 		if done.Objects > 0 {
 			a.Screen.Notef("ashlar: %d objects were deleted before this error", done.Objects)

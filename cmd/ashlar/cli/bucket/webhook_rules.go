@@ -33,7 +33,11 @@ func webhookSubscribeCommand(a *app.App) *cobra.Command {
 				return err
 			}
 			rule.Webhook, rule.Prefix = args[0], o.Key
-			a.Screen.Warn(apply.WarnOfNotifications([]client.NotificationRule{rule})...)
+			typed := []client.NotificationRule{rule}
+			if err := apply.ReadNotificationFilters(typed); err != nil {
+				return err
+			}
+			rule = typed[0]
 			var replaced []string
 			err = changeNotifications(cmd, a, o.Bucket, func(rules []client.NotificationRule) ([]client.NotificationRule, error) {
 				at := slices.IndexFunc(rules, func(r client.NotificationRule) bool {

@@ -3,14 +3,12 @@ package cmdutil
 import (
 	"cmp"
 	"errors"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/app/config"
-	"github.com/ashlar/ashlar/cmd/internal/app/literal"
 	"github.com/ashlar/ashlar/cmd/internal/app/terminal"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer"
 	"github.com/ashlar/ashlar/cmd/internal/copy/transfer/filter"
@@ -25,9 +23,8 @@ const FilterHelp = "--include and --exclude choose names by rclone's patterns: `
 
 // FilterFlags holds --include and --exclude, which select the files or objects that a command works on, and --dry-run.
 type FilterFlags struct {
-	Filter   filter.Filter
-	excludes patternsValue
-	DryRun   bool
+	Filter filter.Filter
+	DryRun bool
 }
 
 // Bind adds the filter flags and --dry-run. when is the prefix of their help texts.
@@ -39,26 +36,20 @@ func (f *FilterFlags) Bind(cmd *cobra.Command, when string) {
 // BindFilter adds the filter flags without --dry-run.
 func (f *FilterFlags) BindFilter(cmd *cobra.Command, when string) {
 	cmd.Flags().Var(&patternsValue{filter: &f.Filter, includes: true}, "include", when+"include names that match this `pattern`; may be repeated")
-	f.excludes.filter = &f.Filter
-	cmd.Flags().Var(&f.excludes, "exclude", when+"exclude names that match this `pattern`; may be repeated")
+	cmd.Flags().Var(&patternsValue{filter: &f.Filter}, "exclude", when+"exclude names that match this `pattern`; may be repeated")
 }
 
 // IsUsed reports whether a filter or a dry run is set. The command must then list the objects itself, because
 // server-side jobs support neither.
 func (f *FilterFlags) IsUsed() bool { return f.DryRun || !f.Filter.IsEmpty() }
 
-// Check rejects flags that the command would otherwise ignore, and an --exclude value that looks like a list. That is
-// read as one pattern, and a warning would come too late for the files that it was meant to exclude.
+// Check rejects flags that the command would otherwise ignore.
 func (f *FilterFlags) Check(cmd *cobra.Command, recursive bool) error {
-	list := slices.IndexFunc(f.excludes.texts, literal.IsPatternList)
 	switch {
 	case !recursive && f.DryRun:
 		return protocol.Errorf(protocol.InvalidArgument, "--dry-run works only with -r and a folder; add -r, or leave out --dry-run")
 	case !recursive && (cmd.Flags().Changed("include") || cmd.Flags().Changed("exclude")):
 		return protocol.Errorf(protocol.InvalidArgument, "--include and --exclude work only with -r and a folder; add -r, or leave them out")
-	case recursive && list >= 0 && !f.DryRun:
-		return protocol.Errorf(protocol.InvalidArgument, "--exclude %s looks like several patterns, and would exclude none of them; %s",
-			protocol.Quote(f.excludes.texts[list]), literal.PatternAdvice)
 	case f.IsUsed() && cmd.Flag("no-wait") != nil:
 		return config.RefuseSwitch(cmd, "no-wait", "does not work with --include, --exclude or --dry-run, because they start no job")
 	}

@@ -66,6 +66,5 @@ func ParseBandwidth(a *app.App, text string) (int64, error) {
 	if !ok || strings.TrimRight(size, "0123456789. ") != size {
 		return 0, protocol.Errorf(protocol.InvalidArgument, "--bwlimit must be a size with a unit, as in 10MiB or 100Mbit, or off; not %s", protocol.Quote(text))
 	}
-	a.Screen.Warn(bandwidth.WarnOfUnit(text)...)
-	return n, nil
+	return n, bandwidth.CheckUnit(text)
 }

@@ -3,7 +3,7 @@ package cmdutil
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"strings"
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/internal/app"
@@ -16,7 +16,7 @@ import (
 // choose the names of their keys.
 func FindKeyID(ctx context.Context, a *app.App, c *admin.Client, input string) (string, error) {
 	key, err := report.FindKey(ctx, c, input)
-	if err != nil || key.GetId() == input {
+	if err != nil || key.GetId() == strings.TrimPrefix(input, report.IDMarker) {
 		return key.GetId(), err
 	}
 	holder := "the owner " + text.SafeName(cmp.Or(key.GetOwner(), protocol.DefaultOwner))
@@ -27,28 +27,13 @@ func FindKeyID(ctx context.Context, a *app.App, c *admin.Client, input string) (
 	return key.GetId(), nil
 }
 
-// WarnOfKeysNamed warns if other keys have the id of a key as their name, because the user may mean those. It ignores
-// failures, which must not prevent a revocation.
-func WarnOfKeysNamed(ctx context.Context, a *app.App, c *admin.Client, id string, isRevocation bool) {
-	named, _ := report.ListKeysNamed(ctx, c, id)
-	if len(named) == 0 {
-		return
-	}
-	warning := fmt.Sprintf("only the key with the id %s is changed, not those with that name; if you mean one of them, give its id, such as %s",
-		protocol.Quote(id), report.JoinKeyIDs(named))
-	if isRevocation && len(named) == 1 {
-		warning += ". If you repeat this command, it revokes that key too"
-	}
-	a.Screen.Warn(warning)
-}
-
 // ResolveKeyName is FindKeyID for flags that also take the id of a key that does not exist, or that the caller may not
 // see. It then returns input.
 func ResolveKeyName(ctx context.Context, a *app.App, c *admin.Client, input string) (string, error) {
 	id, err := FindKeyID(ctx, a, c, input)
 	switch protocol.KindOf(err) {
 	case protocol.NotFound, protocol.Unauthorized:
-		return input, nil
+		return strings.TrimPrefix(input, report.IDMarker), nil
 	}
 	return id, err
 }

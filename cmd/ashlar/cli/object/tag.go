@@ -82,12 +82,13 @@ func tagSetCommand(a *app.App) *cobra.Command {
 		Use: "set BUCKET/KEY TAG=VALUE...", Short: "Add tags to an object, or change their values", Args: cobra.MinimumNArgs(2),
 		Example: "  ashlar tag set docs/notes.txt project=apollo reviewed=yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			tags, err := parsePairs("a tag", args[1:])
+			pairs, err := literal.ReadAll(args[1:], literal.ReadPair)
 			if err != nil {
 				return err
 			}
-			for _, pair := range args[1:] {
-				a.Screen.Warn(literal.WarnOfPair(pair)...)
+			tags, err := parsePairs("a tag", pairs)
+			if err != nil {
+				return err
 			}
 			return changeTags(cmd, a, args[0], client.AttributeChange{ReplaceTags: replace, Tags: tags})
 		},

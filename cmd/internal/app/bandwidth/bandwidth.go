@@ -3,7 +3,6 @@
 package bandwidth
 
 import (
-	"fmt"
 	"math"
 	"regexp"
 	"strings"
@@ -31,12 +30,11 @@ func Parse(input string) (bytes int64, ok bool) {
 	return int64(n), err == nil && n > 0 && n <= math.MaxInt64
 }
 
-// WarnOfUnit warns of a rate such as 100Mb/s. People often mean bits, but it has always been read as bytes.
-func WarnOfUnit(input string) []string {
+// CheckUnit refuses a rate such as 100Mb/s, by which people mean bits or bytes. Parse reads bytes, as stored limits have it.
+func CheckUnit(input string) error {
 	match := ambiguous.FindStringSubmatch(input)
 	if match == nil {
 		return nil
 	}
-	return []string{fmt.Sprintf("the rate %s is read as bytes, which is eight times as much as bits; write %sB for bytes, or %[2]sbit for bits",
-		protocol.Quote(input), match[1])}
+	return protocol.Errorf(protocol.InvalidArgument, "the rate %s is ambiguous; write %sB for bytes, or %[2]sbit for bits", protocol.Quote(input), match[1])
 }

@@ -4,9 +4,9 @@ import "testing"
 
 func TestParse(t *testing.T) {
 	for _, tc := range []struct {
-		inputs []string
-		want   int64
-		warns  bool
+		inputs      []string
+		want        int64
+		isAmbiguous bool
 	}{
 		{[]string{"100Mbit", "100Mbit/s", "100 MBit/s", "100mbit", "100Mbps", "100 mbps", "0.1Gbps", "100Mbits/s"}, 12_500_000, false},
 		{[]string{"100MB", "100MB/s", "100MBps", "100M", "100000000"}, 100_000_000, false},
@@ -17,8 +17,8 @@ func TestParse(t *testing.T) {
 	} {
 		for _, input := range tc.inputs {
 			got, ok := Parse(input)
-			if warnings := WarnOfUnit(input); ok != (tc.want > 0) || ok && got != tc.want || (warnings != nil) != tc.warns {
-				t.Errorf("%q: %d, %v, %q", input, got, ok, warnings)
+			if err := CheckUnit(input); ok != (tc.want > 0) || ok && got != tc.want || (err != nil) != tc.isAmbiguous {
+				t.Errorf("%q: %d, %v, %v", input, got, ok, err)
 			}
 		}
 	}

@@ -1,13 +1,7 @@
 package config
 
 import (
-	"slices"
 	"strings"
-
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
-
-	"github.com/ashlar/ashlar/cmd/internal/app/literal"
 )
 
 // spacelessKinds are the placeholders in usage texts that denote lists whose items never contain a space.
@@ -42,33 +36,4 @@ func (v *listValue) Replace(values []string) error {
 		items = values
 	}
 	return v.manyValue.Replace(items)
-}
-
-// WarnOfLists warns if a value of a repeated flag looks like several values, or like a fragment of a list that contains
-// spaces.
-func WarnOfLists(cmd *cobra.Command, warn func(text string)) {
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		many, isList := f.Value.(pflag.SliceValue)
-		kind, _ := pflag.UnquoteUsage(f)
-		if !isList || listChecks[kind] == nil {
-			return
-		}
-		for _, item := range many.GetSlice() {
-			for _, warning := range listChecks[kind](item) {
-				warn("--" + f.Name + ": " + warning)
-			}
-		}
-	})
-}
-
-// listChecks is keyed by the value placeholder in a flag's usage text.
-var listChecks = map[string]func(string) []string{
-	"KEY=VALUE": literal.WarnOfPair,
-	"NODE=ZONE": literal.WarnOfPair,
-	"folder":    literal.WarnOfItem,
-	"pattern":   literal.WarnOfPattern,
-	"BUCKET": func(text string) []string {
-		bucket, prefix, _ := strings.Cut(strings.TrimPrefix(text, "ashlar://"), "/")
-		return slices.Concat(literal.WarnOfWord(strings.TrimSuffix(bucket, "*")), literal.WarnOfPrefix(prefix))
-	},
 }

@@ -25,18 +25,18 @@ func TestListsAsWritten(t *testing.T) {
 	}
 }
 
-func TestWarnOfLists(t *testing.T) {
-	for arg, want := range map[string]int{
-		"--tag=a=1": 0, "--tag=a=1,b=2": 1, "--exclude=*.{a,b}": 0, `--exclude=a\,b`: 0, "--exclude=My *": 0, "--exclude=tmp/,cache/": 1, "--exclude=*.a *.b": 1,
-		"--include=logs-*": 0, "--include=docs,logs-*": 1, "--include=docs/*.tmp": 1,
+func TestListsInOneValueAreRefused(t *testing.T) {
+	for arg, want := range map[string]bool{
+		"--tag=a=1": false, "--tag=a=1,b=2": true, "--exclude=*.{a,b}": false, `--exclude=a\,b`: false, "--exclude=My *": false, "--exclude=tmp/,cache/": true, "--exclude=*.a *.b": true,
+		"--tag=literal:a=1,b=2": false, "--include=logs-*": false, "--include=docs,logs-*": true, "--include=docs/*.tmp": true,
 	} {
-		cmd, got := &cobra.Command{}, 0
+		cmd := &cobra.Command{}
 		cmd.Flags().StringArray("tag", nil, "`KEY=VALUE`")
 		cmd.Flags().StringArray("exclude", nil, "`pattern`")
 		cmd.Flags().StringArray("include", nil, "`BUCKET`")
 		err := cmd.ParseFlags([]string{arg})
-		if WarnOfLists(cmd, func(string) { got++ }); err != nil || got != want {
-			t.Errorf("%s: %d warnings, %v", arg, got, err)
+		if refusal := RefuseAmbiguous(cmd); err != nil || (refusal != nil) != want {
+			t.Errorf("%s: %v, %v", arg, refusal, err)
 		}
 	}
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/ashlar/ashlar/cmd/internal/app/literal"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -167,22 +166,6 @@ func checkListenAddress(input string) error {
 		return cmp.Or(refuseBarePort(input), fmt.Errorf("%w; write it like 127.0.0.1:9000", err))
 	}
 	return nil
-}
-
-// WarnOfMinutes warns if a flag or an argument has minutes that may be meant as months.
-func WarnOfMinutes(cmd *cobra.Command, warn func(text string)) {
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		value := f.Value.String()
-		if v, ok := f.Value.(*timeValue); ok {
-			value = v.typed
-		}
-		for _, warning := range literal.WarnOfPeriod(f.Name, value) {
-			warn("--" + f.Name + ": " + warning)
-		}
-	})
-	for _, warning := range literal.WarnOfPeriod(cmd.Name(), strings.Join(cmd.Flags().Args(), " ")) {
-		warn(warning)
-	}
 }
 
 type checkedValue struct {

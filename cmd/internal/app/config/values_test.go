@@ -130,7 +130,7 @@ func TestBlame(t *testing.T) {
 	}
 }
 
-func TestDurationFlagWarnsOfMinutes(t *testing.T) {
+func TestDurationFlagRefusesLoneMinutes(t *testing.T) {
 	for input, want := range map[string]bool{"6m": true, "0h6m": false, "6mo": false} {
 		cmd := &cobra.Command{Use: "ashlar"}
 		cmd.Flags().Duration("trash", time.Hour, "")
@@ -138,10 +138,8 @@ func TestDurationFlagWarnsOfMinutes(t *testing.T) {
 		if err := cmd.ParseFlags([]string{"--trash", input}); err != nil {
 			t.Fatal(err)
 		}
-		warned := false
-		WarnOfMinutes(cmd, func(string) { warned = true })
-		if warned != want {
-			t.Errorf("--trash %s: warned is %v", input, warned)
+		if err := RefuseAmbiguous(cmd); (err != nil) != want {
+			t.Errorf("--trash %s: %v", input, err)
 		}
 	}
 }

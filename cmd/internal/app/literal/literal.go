@@ -1,10 +1,12 @@
-// Package literal finds typed values that are taken literally, but look like a pattern, a list or months. Its functions
-// return warnings, and change no value: an object's name may have any of these characters, and a setup file must give
-// the same rights and delete the same objects after an upgrade.
+// Package literal refuses typed values that may mean two things: a name that looks like a pattern or a list, and minutes
+// that may be months. Commands, the console and setup files all read their values through it.
+//
+// An object's name may have any character, so [Marker] before such a value says that it is meant as it is. With an error,
+// the functions still return the text. A setup file needs it to find out whether the cluster has that value already.
 package literal
 
 import (
-	"fmt"
+	"cmp"
 	"regexp"
 	"strings"
 
@@ -12,13 +14,17 @@ import (
 	"github.com/ashlar/ashlar/protocol/access"
 )
 
-// mistake is a suspicious pattern and its warning.
+// Marker begins a value that only looks like a mistake.
+const Marker = "literal:"
+
+// mistake is a suspicious pattern and its advice.
 type mistake struct {
 	form   *regexp.Regexp
 	advice string
 }
 
 var (
+	marked    = mistake{regexp.MustCompile("^" + Marker), "this value needs no " + Marker + "; leave that out"}
 	lineBreak = mistake{regexp.MustCompile(`[\r\n]`), "its line break is a part of it; give each value by itself"}
 	outer     = mistake{regexp.MustCompile(`^[\s\pZ]|[\s\pZ]$`), "the space at its beginning or end is a part of it; remove that"}
 	quotes    = mistake{regexp.MustCompile(`^["'].*["']$`), "its quotes are a part of it; remove them"}
@@ -38,34 +44,77 @@ var (
 
 const oneValue = "it is one value, not a list; give each value by itself"
 
-func warn(what, text string, mistakes ...mistake) []string {
-	for _, m := range append([]mistake{lineBreak, outer, quotes}, mistakes...) {
+func findMistake(text string, mistakes ...mistake) (advice string) {
+	for _, m := range append([]mistake{marked, lineBreak, outer, quotes}, mistakes...) {
 		if m.form.MatchString(text) {
-			return []string{fmt.Sprintf("%s %s is taken literally: %s", what, protocol.Quote(text), m.advice)}
+			return m.advice
 		}
 	}
-	return nil
+	return ""
 }
 
-// WarnOfPrefix warns if an object name prefix, which is matched literally, looks like a pattern, a list or a variable.
-func WarnOfPrefix(text string) []string {
-	return warn("the prefix", text, variable, paths, star, slash)
+func anyOf(mistakes ...mistake) func(string) string {
+	return func(text string) string { return findMistake(text, mistakes...) }
 }
 
-// WarnOfSuffix warns if an object name suffix, which is matched literally, looks like a pattern, a list or a variable.
-func WarnOfSuffix(text string) []string { return warn("the suffix", text, variable, words, star) }
+// readValue returns text without its Marker. find returns the advice for a text that looks like a mistake, or "".
+func readValue(what, text string, find func(string) string) (string, error) {
+	if rest, isMarked := strings.CutPrefix(text, Marker); isMarked && find(rest) != "" {
+		return rest, nil
+	}
+	if advice := find(text); advice != "" {
+		return text, protocol.Errorf(protocol.InvalidArgument, "%s %s is ambiguous: %s. If you mean exactly these characters, write %s",
+			what, protocol.Quote(text), advice, protocol.Quote(Marker+text))
+	}
+	return text, nil
+}
 
-// WarnOfWord warns if a single-word value, such as an OIDC audience, looks like a pattern, a list or a variable.
-func WarnOfWord(text string) []string { return warn("the value", text, variable, words, star) }
+// ReadAll reads all texts, and returns the first error.
+func ReadAll(texts []string, read func(string) (string, error)) (values []string, first error) {
+	for _, text := range texts {
+		value, err := read(text)
+		values = append(values, value)
+		first = cmp.Or(first, err)
+	}
+	return values, first
+}
 
-// WarnOfGroup checks the name of a group at an OIDC provider.
-func WarnOfGroup(text string) []string { return warn("the group", text, variable, groups, star) }
+var findInPrefix = anyOf(variable, paths, star, slash)
 
-// WarnOfPair warns of likely mistakes in a KEY=VALUE argument, such as several pairs in one value.
-func WarnOfPair(text string) []string { return warn("the pair", text, pairs, equals) }
+// ReadPrefix reads the beginning of object names, which has no wildcards.
+func ReadPrefix(text string) (string, error) { return readValue("the prefix", text, findInPrefix) }
 
-// WarnOfItem warns of stray white space in a value of a repeated flag, as left by splitting a list.
-func WarnOfItem(text string) []string { return warn("the value", text) }
+// ReadSuffix reads the end of object names, which has no wildcards.
+func ReadSuffix(text string) (string, error) {
+	return readValue("the suffix", text, anyOf(variable, words, star))
+}
+
+// ReadWord reads a single word, such as an OIDC audience.
+func ReadWord(text string) (string, error) {
+	return readValue("the value", text, anyOf(variable, words, star))
+}
+
+// ReadMirror reads PROVIDER:GROUP, a group at an OIDC provider.
+func ReadMirror(text string) (string, error) {
+	return readValue("the group", text, func(text string) string {
+		_, group, _ := strings.Cut(text, ":")
+		return cmp.Or(findMistake(text), findMistake(group, variable, groups, star))
+	})
+}
+
+// ReadPair reads KEY=VALUE.
+func ReadPair(text string) (string, error) { return readValue("the pair", text, anyOf(pairs, equals)) }
+
+// ReadItem reads a value of a repeated flag, which may have stray white space from splitting a list.
+func ReadItem(text string) (string, error) { return readValue("the value", text, anyOf()) }
+
+// ReadBucketRule reads BUCKET, BUCKET/PREFIX or BEGINNING*.
+func ReadBucketRule(text string) (string, error) {
+	return readValue("the value", text, func(text string) string {
+		bucket, prefix, _ := strings.Cut(strings.TrimPrefix(text, "ashlar://"), "/")
+		return cmp.Or(findMistake(strings.TrimSuffix(bucket, "*"), variable, words, star), findInPrefix(prefix))
+	})
+}
 
 var (
 	// escapedParts matches the parts of a glob pattern in which a comma is legitimate: escapes, character classes and
@@ -74,35 +123,34 @@ var (
 	patternList  = regexp.MustCompile(`,|(\*\.\w+|/\*\*|/)[;|\s]+\S*(\*|/$)`)
 )
 
-// IsPatternList reports whether a pattern for names looks like several, such as ".env,*.key" or "a/ b/".
-func IsPatternList(text string) bool {
-	return patternList.MatchString(escapedParts.ReplaceAllString(text, "x"))
+// ReadPattern reads one glob pattern, and refuses several, such as ".env,*.key" or "a/ b/". Patterns have their own
+// escapes, and take no Marker.
+func ReadPattern(text string) (string, error) {
+	plain := escapedParts.ReplaceAllString(text, "x")
+	if patternList.MatchString(plain) || findMistake(plain) != "" {
+		return text, protocol.Errorf(protocol.InvalidArgument, "%s looks like several patterns, or a piece of a list; "+
+			`repeat the flag for each pattern, or put \ before a comma, a space or a quote that is a part of the name`, protocol.Quote(text))
+	}
+	return text, nil
 }
 
-// PatternAdvice is the hint for a user who has put several glob patterns into one flag value.
-const PatternAdvice = `repeat the flag for each pattern, or put \ before a comma or a space that is a part of the name`
+// ReadPath reads the path of a grant, which may end with a star.
+func ReadPath(text string) (string, error) { return readValue("the prefix", text, findInPath) }
 
-// WarnOfPattern warns if a glob pattern looks like a list of several patterns.
-func WarnOfPattern(text string) []string {
-	if IsPatternList(text) {
-		return []string{protocol.Quote(text) + " is one pattern, not a list; " + PatternAdvice}
-	}
-	return WarnOfItem(text)
+// ReadGrant reads VERBS:PLACE. The caller parses the result, and reports other errors.
+func ReadGrant(text string) (string, error) {
+	return readValue("the permission", text, func(text string) string {
+		g, _ := access.ParseGrant(text)
+		return findInPath(g.Path())
+	})
 }
 
-// WarnOfGrants checks the prefixes of grants, which are written as VERBS:PLACE.
-func WarnOfGrants(texts ...string) (warnings []string) {
-	for _, text := range texts {
-		g, _ := access.ParseGrant(text) // The caller reports that error.
-		path := strings.TrimSuffix(g.Path(), "*")
-		if second := findGrant(path); second != "" {
-			warnings = append(warnings, fmt.Sprintf("the prefix %s is taken literally: %s is a part of it, and allows nothing; give each permission by itself",
-				protocol.Quote(path), protocol.Quote(second)))
-		} else {
-			warnings = append(warnings, WarnOfPrefix(path)...)
-		}
+func findInPath(path string) (advice string) {
+	path = strings.TrimSuffix(path, "*")
+	if second := findGrant(path); second != "" {
+		return protocol.Quote(second) + " is a part of the prefix, and allows nothing; give each permission by itself"
 	}
-	return warnings
+	return findInPrefix(path)
 }
 
 var laterWord = regexp.MustCompile(`[,;\s]+([^;\s]*[^,;\s])`)

@@ -1,11 +1,11 @@
 package literal
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // longPeriods are the flags, fields and commands whose period may well be months. Timeouts are not among them.
@@ -15,19 +15,19 @@ var longPeriods = []string{
 	"at", "restore", "since", "until", "older-than", "newer-than",
 }
 
-// WarnOfPeriod warns if the value of the flag, field or command with this name has minutes that may be meant as months.
-func WarnOfPeriod(name, value string) (warnings []string) {
+// CheckPeriod refuses a value of the flag, field or command with this name if it has minutes that may be meant as months.
+func CheckPeriod(name, value string) error {
 	if !slices.Contains(longPeriods, name) {
 		return nil
 	}
+	if name == "snapshots" { // Only a schedule is read in any letter case.
+		value = strings.ToLower(value)
+	}
 	for period := range strings.FieldsFuncSeq(value, func(c rune) bool { return strings.ContainsRune(" ,:=", c) }) {
-		n := text.LoneMinutes(period)
-		if name == "snapshots" { // Only a schedule is read in any letter case.
-			n = text.LoneMinutes(strings.ToLower(period))
-		}
-		if n > 0 && n <= 12 || n == 18 || n == 24 || n == 36 {
-			warnings = append(warnings, fmt.Sprintf("%s means %s; write %dmo for months, or 0h%[3]dm to avoid this warning", period, text.Count(n, "minute"), n))
+		if text.MayMeanMonths(period) {
+			return protocol.Errorf(protocol.InvalidArgument, "%s is ambiguous; write %dmo for months, or 0h%[2]dm for minutes",
+				period, text.LoneMinutes(period))
 		}
 	}
-	return warnings
+	return nil
 }

@@ -21,6 +21,9 @@ func (s plainSetting) save(r *web.Request) error {
 	if err := s.ParseFlag(s.readValue(r), &change); err != nil {
 		return protocol.Errorf(protocol.InvalidArgument, "%s must be %s", s.Label, err.Error())
 	}
+	if err := literal.CheckPeriod(s.Name, s.readValue(r)); err != nil {
+		return err
+	}
 	change.AcceptZoneLoss = s.Name == "code" && r.PostFormValue("accept-zone-loss") != ""
 	if isIrreversible(change) {
 		if err := r.Confirm(r.PathValue("bucket")); err != nil {
@@ -35,9 +38,6 @@ func (s plainSetting) save(r *web.Request) error {
 		return err
 	}
 	toast := "Changed " + s.Label
-	for _, warning := range literal.WarnOfPeriod(s.Name, s.readValue(r)) {
-		toast += ". " + web.Sentence(warning)
-	}
 	if change.Redundancy != nil {
 		if warning := report.WarnOfFewNodes(r.DirectContext(), r.Direct, *change.Redundancy); warning != "" {
 			toast += ". " + web.Sentence(warning)

@@ -33,8 +33,6 @@ type review struct {
 	Digest string
 	// IsRepeated says that the user has asked to save, but must look at a new dry run first.
 	IsRepeated bool
-	// Warnings name prefixes that look like a pattern or a list.
-	Warnings []string
 	// Effects are those of apply.WarnOfRules. Deletes is set if a rule does more than hide objects.
 	Effects    []string
 	Deletes    bool
@@ -60,12 +58,19 @@ func (d *dryRun) MayDelete() bool { return d.Count > 0 || d.IsPartial }
 // reviewRules accepts the rules if they are those of the last dry run, and the user has confirmed the possible
 // deletions. Otherwise it returns a new dry run.
 func reviewRules(r *web.Request, s storedRules) (v review, err error) {
+	stored, err := readRules(r)
+	if err != nil {
+		return v, err
+	}
+	if err := apply.ReadLifecyclePrefixes(s.Config, stored.Config.Rules...); err != nil {
+		return v, err
+	}
 	encoded, err := lifecycle.Encode(s.Config, time.Time{})
 	if err != nil {
 		return v, err
 	}
 	digest := sha256.Sum256(encoded)
-	v = review{Bucket: s.Bucket, Digest: hex.EncodeToString(digest[:]), IsRepeated: r.PostForm.Has("save"), Warnings: apply.WarnOfLifecycle(s.Config)}
+	v = review{Bucket: s.Bucket, Digest: hex.EncodeToString(digest[:]), IsRepeated: r.PostForm.Has("save")}
 	v.Effects, v.Deletes = apply.WarnOfRules(s.Bucket, s.Config), apply.DeletesData(s.Bucket, s.Config)
 	savesTried := v.IsRepeated && r.PostFormValue("tried") == v.Digest
 	if savesTried && r.PostForm.Has("confirm") {

@@ -84,7 +84,7 @@ func editKey(r *web.Request) error {
 	if report.LiftsLimit(resp) {
 		toast = "Saved; " + report.LiftedLimit
 	}
-	warnings = slices.Concat(warnings, literal.WarnOfGrants(saved.Allow...), report.WarnOfAbsentBuckets(r.Context(), r.Client, q.Grants))
+	warnings = slices.Concat(warnings, report.WarnOfAbsentBuckets(r.Context(), r.Client, q.Grants))
 	if len(warnings) > 0 {
 		toast += ". " + web.Sentence(warnings[0])
 	}
@@ -148,7 +148,11 @@ func readChosenGrant(r *web.Request) ([]*pb.Grant, error) {
 	if err != nil {
 		return nil, err
 	}
-	g = access.Grant{Verbs: g.Verbs, Bucket: readTrimmed(r, "bucket")}.WithPath(r.PostFormValue("prefix"))
+	path, err := literal.ReadPath(r.PostFormValue("prefix"))
+	if err != nil {
+		return nil, err
+	}
+	g = access.Grant{Verbs: g.Verbs, Bucket: readTrimmed(r, "bucket")}.WithPath(path)
 	return []*pb.Grant{identities.GrantToPB(g)}, g.Check()
 }
 

@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/ashlar/ashlar/cmd/internal/app/literal"
 	"github.com/ashlar/ashlar/cmd/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/cmd/internal/setup/apply"
@@ -46,7 +45,6 @@ func describeSecret(r *web.Request, info *pb.KeyInfo, secret string) secretView 
 	if policy, err := access.ParseKeyPolicy([]byte(info.GetPolicy())); err == nil {
 		v.Notes = apply.WarnOfKeyPolicy(policy)
 	}
-	v.Notes = append(v.Notes, literal.WarnOfGrants(v.Key.Allow...)...)
 	v.Notes = append(v.Notes, report.WarnOfAbsentBuckets(r.Context(), r.Client, info.GetGrants())...)
 	id, region, place := quoteForShell(info.GetId()), quoteForShell(r.S3.Region), choosePlace(info.GetGrants())
 	exports := fmt.Sprintf("export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY=%s", id, quoteForShell(secret))

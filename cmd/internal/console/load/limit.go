@@ -39,10 +39,14 @@ func readSubject(r *web.Request) (s subject, ref *pb.IdentityRef, err error) {
 		ref = identities.UserLimit(strings.TrimSpace(r.FormValue("owner")), s.Name)
 		s.Owner = ref.GetOwner()
 	case identities.ScopeKey:
-		if s.Name, err = findLimitedKey(r, s.Name); err != nil {
+		id, err := findLimitedKey(r, s.Name)
+		if err != nil {
 			return s, nil, err
 		}
-		ref = identities.KeyLimit(s.Name)
+		if !strings.HasPrefix(s.Name, report.IDMarker) { // The form must keep the marker.
+			s.Name = id
+		}
+		ref = identities.KeyLimit(id)
 	}
 	if ref == nil || s.Name == "" {
 		return s, nil, protocol.Errorf(protocol.InvalidArgument, "a limit needs the name of an owner or a user, or the ID of a key")
@@ -107,7 +111,6 @@ func saveLimit(r *web.Request) error {
 		return err
 	}
 	edited, next := identitysetting.LimitValues{}, "/load/rates"
-	warnings := ""
 	for _, f := range identitysetting.LimitFieldsOf(s.Scope) {
 		text := strings.TrimSpace(r.PostFormValue(f.Name))
 		if text == r.PostFormValue("shown-"+f.Name) {
@@ -116,19 +119,22 @@ func saveLimit(r *web.Request) error {
 		if edited[f], err = f.Parse(cmp.Or(text, "off")); err != nil {
 			return protocol.Errorf(protocol.InvalidArgument, "the %s must be %w", f.Label, err)
 		}
-		for _, warning := range f.Warn(text) {
-			warnings += ". " + web.Sentence(warning)
+		if err := f.CheckUnit(text); err != nil {
+			return err
 		}
 		if f.IsQuota {
 			next = "/load/quotas"
 		}
+	}
+	if err := identitysetting.RefuseAbsent(r.Context(), r.Admin, ref); err != nil {
+		return err
 	}
 	_, changed, err := r.Admin.SetLimit(r.Context(), ref, edited.Edit)
 	switch {
 	case err != nil:
 		return err
 	case !changed:
-		return r.Done(s.URL(), "Nothing was changed"+warnings)
+		return r.Done(s.URL(), "Nothing was changed")
 	}
-	return r.Done(next, "Saved the limits of the "+s.Scope+" "+s.Name+warnings)
+	return r.Done(next, "Saved the limits of the "+s.Scope+" "+s.Name)
 }

@@ -10,7 +10,6 @@ import (
 	"path"
 	"strings"
 
-	"github.com/ashlar/ashlar/cmd/internal/app/literal"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -128,11 +127,6 @@ func (r *Request) render(status int, t *template.Template, p Page) error {
 	if r.signIn != nil && !r.IsRefresh() {
 		if toast := r.signIn.toast.Swap(nil); toast != nil {
 			l.Toast = *toast
-		}
-		for name, values := range r.URL.Query() {
-			for _, warning := range literal.WarnOfPeriod(name, values[0]) {
-				l.Toast = cmp.Or(l.Toast, Sentence(warning))
-			}
 		}
 	}
 	var text bytes.Buffer

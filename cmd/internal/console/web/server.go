@@ -10,12 +10,14 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/client/s3/moving"
+	"github.com/ashlar/ashlar/cmd/internal/app/literal"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/network/clientaddress"
 	"github.com/ashlar/ashlar/internal/pacing/ratelimit"
@@ -300,6 +302,11 @@ func (s *Server) behindSignIn(route Route) func(*Request) error {
 }
 
 func (s *Server) handle(r *Request, route Route) error {
+	for name, values := range r.Form {
+		if err := literal.CheckPeriod(name, strings.Join(values, " ")); err != nil {
+			return err
+		}
+	}
 	if r.signIn.ownsClient && !r.Who.Operator {
 		if err := s.delegateToBrowser(r); err != nil {
 			return err

@@ -145,7 +145,7 @@ func parseIdentity(kind *identitysetting.Kind, e entry, around Surroundings) (w 
 		if err != nil {
 			return w, err
 		}
-		v, err := s.field.Parse(texts...)
+		v, err := s.field.ParseDeclared(texts...)
 		if err != nil {
 			return w, n.locate(err)
 		}
@@ -216,6 +216,9 @@ func (w wantedIdentity) plan(ctx context.Context, p *Plan, s *Setup, sdk *client
 		change := subject
 		change.Setting, change.Old, change.New = d.Setting, d.Old, d.New
 		changes = append(changes, change)
+		if d.Ambiguity != nil {
+			changes[0].Refused = protocol.AsError(d.Ambiguity).Detail
+		}
 		for _, warning := range d.Warnings {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("the %s of %s %s: %s", d.Setting, subject.Kind, w.name, warning))
 		}

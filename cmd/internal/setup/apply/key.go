@@ -38,7 +38,8 @@ type wantedKey struct {
 	grants        []*pb.Grant
 	owner, policy *string
 	keepMs        uint64
-	warnings      []string
+	// ambiguous has the reasons why settings, by their names, must not get the values of the file.
+	ambiguous map[string]error
 	// user is the user to whom the access key belongs. It is empty for a standalone key.
 	user string
 	// onlyNew applies the name and the grants only when the key is created; an existing key keeps its own.
@@ -87,6 +88,7 @@ func parseKey(e entry, around Surroundings) (k wantedKey, err error) {
 		return k, err
 	}
 	whole := node{e.key.Node, e.value.name}
+	k.ambiguous = map[string]error{}
 	if err := cmp.Or(k.parseOwnerAndPolicy(fields, around), parseField(fields, "user", &k.user, node.word)); err != nil {
 		return k, err
 	}
@@ -99,7 +101,7 @@ func parseKey(e entry, around Surroundings) (k wantedKey, err error) {
 	}
 	hasOtherRights := k.user != "" || k.policy != nil && *k.policy != ""
 	if _, named := fields["allow"]; named || !hasOtherRights && !k.isRevoked {
-		if k.grants, err = parseGrants(whole, fields); err != nil {
+		if k.grants, err = k.parseGrants(whole, fields); err != nil {
 			return k, err
 		}
 	}
@@ -107,7 +109,7 @@ func parseKey(e entry, around Surroundings) (k wantedKey, err error) {
 		if k.keepMs, err = expect(ParseKeyTime)(n); err != nil {
 			return k, err
 		}
-		k.warnings = n.warnOfPeriod()
+		k.ambiguous["expires"] = n.checkPeriod()
 	}
 	found, err := around.readKey(fields)
 	switch k.id, k.secret = found.ID, access.ImportedSecret(found.Secret); {
@@ -123,13 +125,17 @@ func parseKey(e entry, around Surroundings) (k wantedKey, err error) {
 	return k, err
 }
 
-func parseGrants(key node, fields map[string]node) (grants []*pb.Grant, err error) {
+func (k wantedKey) parseGrants(key node, fields map[string]node) (grants []*pb.Grant, err error) {
 	n, named := fields["allow"]
 	if !named || len(n.items()) == 0 || len(n.items()) > protocol.MaxGrants {
 		return nil, key.errorf("a key needs allow with 1 to %d grants, as in allow: [\"read,list:docs\"]", protocol.MaxGrants)
 	}
 	for _, item := range n.items() {
-		g, err := parseWith(ParseGrant)(item)
+		g, err := parseWith(func(text string) (*pb.Grant, error) {
+			text, ambiguity := literal.ReadGrant(text)
+			k.ambiguous["allow"] = cmp.Or(k.ambiguous["allow"], item.locate(ambiguity))
+			return parseGrantAsIs(text)
+		})(item)
 		if err != nil && len(n.Content) > 1 && item.Value != "" && !strings.Contains(item.Value, ":") {
 			err = fmt.Errorf("%w. Between brackets, put a grant with a comma in quotes", err)
 		}
@@ -212,6 +218,7 @@ func (k wantedKey) plan(ctx context.Context, p *Plan, s *Setup, c *client.Client
 	if k.isRevoked {
 		return k.planRevocation(ctx, p, operator, q.Id, current)
 	}
+	defer k.refuseAmbiguous(p)
 	k.grants = p.keepStoredPrefixes(Change{Kind: "key", Name: k.name}, k.grants, current.GetGrants())
 	q.Grants, q.KeepGrants, q.Owner = k.grants, k.grants == nil, k.owner
 	if k.policy != nil && report.PolicyText(*k.policy) != report.PolicyText(current.GetPolicy()) {
@@ -253,10 +260,6 @@ func (k wantedKey) plan(ctx context.Context, p *Plan, s *Setup, c *client.Client
 		for _, warning := range WarnOfKeyPolicy(policy) {
 			p.Warnings = append(p.Warnings, "the policy of key "+k.name+": "+warning)
 		}
-	}
-	p.Warnings = append(p.Warnings, k.warnings...)
-	for _, warning := range literal.WarnOfGrants(report.DescribeGrants(k.grants)...) {
-		p.Warnings = append(p.Warnings, "the permissions of key "+k.name+": "+warning)
 	}
 	s.warnOfAbsentBuckets(ctx, p, c, subject, k.grants)
 	replacesSecret := resp.GetReplacesSecret()

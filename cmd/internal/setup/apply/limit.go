@@ -22,9 +22,9 @@ type wantedLimit struct {
 	// name is as in the file, and owner is that of a user.
 	scope, name, owner string
 	// key is set if name is that of a key in the same file.
-	key      *wantedKey
-	values   map[*identitysetting.LimitField]uint64
-	warnings []string
+	key       *wantedKey
+	values    map[*identitysetting.LimitField]uint64
+	ambiguous map[*identitysetting.LimitField]error
 }
 
 // parseLimits reads the section limits, after the section keys.
@@ -74,12 +74,13 @@ func (s *Setup) parseLimit(scope string, e entry) (w wantedLimit, err error) {
 	if err != nil {
 		return w, err
 	}
+	w.ambiguous = map[*identitysetting.LimitField]error{}
 	for _, f := range identitysetting.LimitFields {
 		if n, named := fields[f.Name]; named {
 			if w.values[f], err = expect(f.Parse)(n); err != nil {
 				return w, err
 			}
-			w.warnings = append(w.warnings, f.Warn(n.Value)...)
+			w.ambiguous[f] = n.locate(f.CheckUnit(n.Value))
 		}
 	}
 	if len(w.values) == 0 {
@@ -108,7 +109,6 @@ func (s *Setup) planLimits(ctx context.Context, p *Plan, c *client.Client) (lowe
 		return nil, nil
 	}
 	for _, w := range s.limits {
-		p.Warnings = append(p.Warnings, w.warnings...)
 		more, err := w.plan(ctx, p, s, c)
 		if err != nil {
 			return nil, fmt.Errorf("limit of the %s %s: %w", w.scope, protocol.Quote(w.name), err)
@@ -131,7 +131,7 @@ func (w wantedLimit) plan(ctx context.Context, p *Plan, s *Setup, c *client.Clie
 			continue
 		}
 		set := step{
-			changes: []Change{{Kind: w.scope, Name: w.name, Setting: f.Name, Old: f.Text(old), New: f.Text(next)}},
+			changes: []Change{{Kind: w.scope, Name: w.name, Setting: f.Name, Old: f.Text(old), New: f.Text(next), Refused: reasonOf(w.ambiguous[f])}},
 			run: func(ctx context.Context, _ *Result) error {
 				_, _, err := operator.SetLimit(ctx, ref, func(l *pb.Limit) { *f.In(l) = next })
 				return err
@@ -150,11 +150,18 @@ func (w wantedLimit) plan(ctx context.Context, p *Plan, s *Setup, c *client.Clie
 		return nil, nil
 	}
 	exists, err := w.hasSubject(ctx, s, operator)
-	if !exists {
-		p.Warnings = append(p.Warnings, fmt.Sprintf(
-			"neither the file nor the cluster has the %s %s, so its limit has no effect yet; check the spelling", w.scope, protocol.Quote(w.name)))
+	if exists || err != nil {
+		return lowering, err
 	}
-	return lowering, err
+	absence := fmt.Sprintf("neither the file nor the cluster has the %s %s; check the spelling", w.scope, protocol.Quote(w.name))
+	if w.scope == identities.ScopeKey { // A gateway may have a key of its own.
+		p.Warnings = append(p.Warnings, absence)
+		return lowering, nil
+	}
+	for _, s := range lowering {
+		s.changes[0].Refused = absence
+	}
+	return lowering, nil
 }
 
 // hasSubject reports whether the file or the cluster has the limit's owner, user or key.

@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"slices"
 )
@@ -30,6 +31,8 @@ type wanted[S any] struct {
 	at         node
 	// warnings are shown when the setting is changed to this value.
 	warnings []string
+	// ambiguity, unless it is nil, refuses the change to this value.
+	ambiguity error
 	// compare returns the text of the current value, and why it must not be changed, if so.
 	compare func(context.Context, S) (old, refusal string, err error)
 	write   func(context.Context, S) error
@@ -74,7 +77,7 @@ func parseSettings[S any](n node, table []row[S]) (list []wanted[S], err error) 
 			if err != nil {
 				return nil, err
 			}
-			w.warnings = append(w.warnings, value.warnOfPeriod()...)
+			w.ambiguity = cmp.Or(w.ambiguity, value.checkPeriod())
 			list = append(list, w)
 		}
 	}
@@ -101,7 +104,7 @@ func planSettings[S any](ctx context.Context, p *Plan, subject Change, of S, lis
 		}
 		p.Warnings = append(p.Warnings, w.warnings...)
 		change := subject
-		change.Setting, change.Old, change.New, change.Refused = w.name, old, w.text, refusal
+		change.Setting, change.Old, change.New, change.Refused = w.name, old, w.text, cmp.Or(reasonOf(w.ambiguity), refusal)
 		p.add(func(ctx context.Context, _ *Result) error { return w.write(ctx, of) }, change)
 	}
 	return nil

@@ -1,12 +1,14 @@
 package apply
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/cmd/internal/app/literal"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -58,6 +60,12 @@ func ParseKeyExpiry(input string, now time.Time) (ms uint64, err error) {
 // ParseGrant parses a permission of an access key: the allowed operations, a colon, and a bucket with an optional
 // prefix, as in read:photos.
 func ParseGrant(text string) (*pb.Grant, error) {
+	text, ambiguity := literal.ReadGrant(text)
+	g, err := parseGrantAsIs(text)
+	return g, cmp.Or(err, ambiguity)
+}
+
+func parseGrantAsIs(text string) (*pb.Grant, error) {
 	g, err := access.ParseGrant(text)
 	return identities.GrantToPB(g), err
 }

@@ -73,7 +73,11 @@ func ScheduleText(s client.SnapshotSchedule) string {
 	if s.Every == 0 {
 		return "off"
 	}
-	line := "every=" + strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(text.Duration(s.Every))
+	every := strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(text.Duration(s.Every))
+	if text.MayMeanMonths(every) {
+		every = "0h" + every
+	}
+	line := "every=" + every
 	for _, r := range keepRulesOf(&s) {
 		if *r.count > 0 {
 			line += fmt.Sprintf(",%s=%d", r.name, *r.count)

@@ -8,7 +8,7 @@ func TestScheduleText(t *testing.T) {
 		"weekly=4, hourly=24":      "every=1h,hourly=24,weekly=4",
 		"daily=7,last=2":           "every=1d,last=2,daily=7",
 		"every=90m,last=8,daily=0": "every=1h30m,last=8",
-		"every=10m,last=1":         "every=10m,last=1",
+		"every=10m,last=1":         "every=0h10m,last=1",
 		"every=1d10s,last=1":       "every=1d10s,last=1",
 	} {
 		s, err := parseSchedule(text)

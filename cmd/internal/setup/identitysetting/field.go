@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/ashlar/ashlar/cmd/internal/app/literal"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -49,8 +50,8 @@ type Field struct {
 	ParsePolicy func([]byte) (*access.Policy, error)
 	// ignoresCase makes the comparison of list items case-insensitive. It is set for lists of names.
 	ignoresCase bool
-	// warn checks an item that may look like a pattern or a list.
-	warn func(text string) []string
+	// read refuses an item that looks like a pattern or a list.
+	read func(text string) (string, error)
 	get  func(*pb.Identity) []string
 	set  func(*pb.IdentityPutRequest, []string) error
 }
@@ -108,15 +109,23 @@ func (f *Field) sortItems(x *pb.Identity) (items []string) {
 // Value is a checked value of a field.
 type Value struct {
 	Field *Field
-	// Warnings name the parts of a document that have no effect, and items that are taken literally.
-	Warnings []string
-	texts    []string
+	// Warnings name the parts of a document that have no effect.
+	Warnings  []string
+	ambiguity error
+	texts     []string
 	// If adds or removes is set, texts are added to or removed from the existing list instead of replacing it.
 	adds, removes bool
 }
 
 // Parse checks a value. Without texts, the value is empty. The error does not name the field.
 func (f *Field) Parse(texts ...string) (Value, error) {
+	v, err := f.ParseDeclared(texts...)
+	return v, cmp.Or(err, v.ambiguity)
+}
+
+// ParseDeclared is Parse for a setup file. It accepts an ambiguous value, which may be stored already, and leaves the
+// refusal to Change.Ambiguity.
+func (f *Field) ParseDeclared(texts ...string) (Value, error) {
 	v := Value{Field: f, texts: texts}
 	switch {
 	case len(texts) == 0 && f.IsNeeded:
@@ -130,12 +139,10 @@ func (f *Field) Parse(texts ...string) (Value, error) {
 		}
 		v.Warnings = policy.Warnings()
 	}
-	if f.warn != nil {
-		for _, text := range texts {
-			v.Warnings = append(v.Warnings, f.warn(text)...)
-		}
+	if f.read != nil {
+		v.texts, v.ambiguity = literal.ReadAll(texts, f.read)
 	}
-	return v, f.set(&pb.IdentityPutRequest{Identity: &pb.Identity{}}, texts)
+	return v, f.set(&pb.IdentityPutRequest{Identity: &pb.Identity{}}, v.texts)
 }
 
 // Adding returns the value that adds the items of v to the list.
@@ -177,6 +184,8 @@ type Change struct {
 	New     string `json:"new"`
 	// Warnings are those of the new value.
 	Warnings []string `json:"-"`
+	// Ambiguity, unless it is nil, is why the new value must not be set.
+	Ambiguity error `json:"-"`
 }
 
 // Edit returns a request that sets the values on x, conditional on x's version. If x has no version, the request
@@ -186,7 +195,7 @@ func Edit(x *pb.Identity, values []Value) (q *pb.IdentityPutRequest, changes []C
 	for _, v := range values {
 		f, next := v.Field, proto.CloneOf(q)
 		_ = f.set(next, v.resultFor(q.Identity)) // Parse has tried it
-		change := Change{Setting: f.Name, Old: f.Describe(q.Identity), New: f.Describe(next.Identity), Warnings: v.Warnings}
+		change := Change{Setting: f.Name, Old: f.Describe(q.Identity), New: f.Describe(next.Identity), Warnings: v.Warnings, Ambiguity: v.ambiguity}
 		switch {
 		case f.Shape == Secret && change.Old == change.New && len(v.texts) > 0:
 			change.New = "(another secret)"

@@ -48,7 +48,7 @@ var (
 	}, func(x *pb.Identity) *string { return &providerOf(x).Issuer })
 	audiences = list(Field{
 		Name: "audiences", flag: "audience", Label: "audiences", Usage: "accept tokens with this `value` of the claim aud; azp:CLIENT accepts those issued to that client",
-		warn: literal.WarnOfWord,
+		read: literal.ReadWord,
 		Hint: "The accepted values of the claim `aud`, one in each line. `azp:CLIENT` accepts the tokens that were issued to that client.",
 	}, func(x *pb.Identity) *[]string { return &providerOf(x).Audiences })
 	ca = file(Field{
@@ -65,7 +65,7 @@ var (
 	}, func(x *pb.Identity) *[]byte { return &providerOf(x).Jwks })
 	claims = list(Field{
 		Name: "claims", flag: "claim", Label: "claims for policies", Usage: "let policies use this `claim` as ${jwt:CLAIM}",
-		warn: literal.WarnOfWord,
+		read: literal.ReadWord,
 		Hint: "One in each line. Policies can use them as `${jwt:CLAIM}`.",
 	}, func(x *pb.Identity) *[]string { return &providerOf(x).Claims })
 	clientID = word(Field{
@@ -74,7 +74,7 @@ var (
 	}, func(x *pb.Identity) *string { return &providerOf(x).ClientId })
 	scopes = list(Field{
 		Name: "scopes", flag: "scope", Label: "scopes", Usage: "request this OIDC `scope` at sign-in",
-		warn: literal.WarnOfWord,
+		read: literal.ReadWord,
 		Hint: "The OIDC scopes to request at sign-in, one per line.",
 	}, func(x *pb.Identity) *[]string { return &providerOf(x).Scopes })
 	groupsClaim = word(Field{
@@ -106,7 +106,7 @@ var ClientSecret = &Field{
 var Allow = &Field{
 	Name: "allow", Label: "permissions", Usage: "permissions to grant, as `VERBS:PLACE`", Shape: List,
 	Hint: "One in each line, such as `read,list:docs/2026/` or `all:*`.",
-	warn: func(text string) []string { return literal.WarnOfGrants(text) },
+	read: literal.ReadGrant,
 	get:  func(x *pb.Identity) []string { return report.DescribeGrants(x.GetGrants()) },
 	set: func(q *pb.IdentityPutRequest, texts []string) error {
 		q.Identity.Grants = nil
@@ -136,10 +136,7 @@ var disabled = &Field{
 var mirror = &Field{
 	Name: "mirror", Label: "mirror", Usage: "take the members from this group of an OIDC provider, as `PROVIDER:GROUP`", Shape: Word,
 	Hint: "`PROVIDER:GROUP`: users who sign in with that OIDC group become members.",
-	warn: func(text string) []string {
-		_, group := splitMirror(text, "")
-		return literal.WarnOfGroup(group)
-	},
+	read: literal.ReadMirror,
 	get: func(x *pb.Identity) []string {
 		return onlyIf(x.GetMirror() != nil, report.DescribeMirror(x.GetMirror()))
 	},

@@ -90,12 +90,25 @@ func (f *LimitField) Parse(text string) (uint64, error) {
 
 func (f *LimitField) isBandwidth() bool { return f.isSize && !f.IsQuota }
 
-// Warn returns the warnings about a value that Parse accepts.
-func (f *LimitField) Warn(text string) []string {
+// CheckUnit refuses a value that Parse accepts, but whose unit is ambiguous.
+func (f *LimitField) CheckUnit(text string) error {
 	if f.isBandwidth() {
-		return bandwidth.WarnOfUnit(text)
+		return bandwidth.CheckUnit(text)
 	}
 	return nil
+}
+
+// RefuseAbsent refuses a first limit for an owner or a user that does not exist, and whose name may be mistyped.
+func RefuseAbsent(ctx context.Context, c *admin.Client, ref *pb.IdentityRef) error {
+	scope, _ := identities.SplitLimit(ref.GetName())
+	if _, err := c.Identity(ctx, ref); scope == identities.ScopeKey || protocol.KindOf(err) != protocol.NotFound {
+		return nil
+	}
+	if _, exists, err := FindLimited(ctx, c, ref); err != nil || exists {
+		return err
+	}
+	return protocol.Errorf(protocol.NotFound,
+		"there is no such %s; check the spelling, or create it first. An owner begins with its first bucket, key or user", scope)
 }
 
 // Text returns a text that Parse reads as exactly n.

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/internal/copy/export"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
 )
 
 // These are the values of Config.Match.
@@ -29,64 +29,43 @@ func (cfg Config) checkMatch() error {
 	return nil
 }
 
-// versions iterates over the versions that one argument selects.
-func (b *bucket) versions(ctx context.Context, prefix string) iter.Seq2[export.Entry, error] {
+// choosePaths returns the sorted paths of a bucket's places, without those that another one covers.
+func (cfg Config) choosePaths(paths []string) []string {
+	for i, path := range paths {
+		if cfg.Match == MatchPrefix && placeOf(path).IsPlace {
+			paths[i] += "*"
+		} else if cfg.Match != MatchExact && (path == "*" || strings.HasSuffix(path, "/*")) {
+			paths[i] = startOf(path)
+		}
+	}
+	paths = slices.Compact(slices.Sorted(slices.Values(paths)))
+	return slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
+		covers := func(other string) bool {
+			return other != path && strings.HasPrefix(startOf(path), placeOf(other).Prefix)
+		}
+		return cfg.Match != MatchExact && slices.ContainsFunc(paths, covers)
+	})
+}
+
+// placeOf reads a path as a grant does.
+func placeOf(path string) access.Grant { return access.Grant{}.WithPath(path) }
+
+// startOf returns what all names of a path begin with.
+func startOf(path string) string { return strings.TrimSuffix(path, "*") }
+
+// versions iterates over the versions that one path selects.
+func (b *bucket) versions(ctx context.Context, path string) iter.Seq2[export.Entry, error] {
+	selects := placeOf(path).HasName
+	if b.Match == MatchExact {
+		selects = func(name string) bool { return name == path }
+	}
 	return func(yield func(export.Entry, error) bool) {
-		for e, err := range b.Export.Versions(ctx, b.Run, b.exported.Name, prefix) {
-			if err == nil && b.Match == MatchExact && e.Name != prefix || !yield(e, err) {
+		for e, err := range b.Export.Versions(ctx, b.Run, b.exported.Name, startOf(path)) {
+			if (err != nil || selects(e.Name)) && !yield(e, err) {
 				return
 			}
 		}
 	}
-}
-
-// checkAmbiguity asks what an argument means if it is both an object and a prefix of others. An import that replaces
-// nothing only warns. A name that ends with a slash is a folder.
-func (b *bucket) checkAmbiguity(ctx context.Context) error {
-	for _, name := range b.prefixes {
-		if b.Match != "" || name == "" || strings.HasSuffix(name, "/") {
-			continue
-		}
-		switch neighbor, err := b.findNeighbor(ctx, name); {
-		case err != nil:
-			return err
-		case neighbor == "":
-		case b.Overwrite:
-			return protocol.Errorf(protocol.PreconditionFailed, "%s is an object, and also a prefix of others such as %s, so nothing was imported; "+
-				"add --match exact for that object alone, or --match prefix for all of them",
-				protocol.Quote(b.exported.Name+"/"+name), protocol.Quote(b.exported.Name+"/"+neighbor))
-		default:
-			b.warn(export.Entry{Name: name}, "this is also a prefix, and selects others such as %s; --match exact selects only the object", protocol.Quote(neighbor))
-		}
-	}
-	return nil
-}
-
-// findNeighbor returns a longer name of the run that begins with name, if name is an object in the run or in the cluster.
-func (b *bucket) findNeighbor(ctx context.Context, name string) (neighbor string, err error) {
-	isObject := false
-	for e, err := range b.versions(ctx, name) {
-		if err != nil && !isDamage(err) {
-			return "", err
-		}
-		if err == nil && e.Name != name {
-			neighbor = e.Name
-			break
-		}
-		isObject = true // A damaged part of the catalog may have had it.
-	}
-	if isObject || neighbor == "" {
-		return neighbor, nil
-	}
-	for v, err := range b.Client.ListVersions(ctx, b.name, client.WithPrefix(name), client.WithPageSize(1)) {
-		if err == nil && v.Name == name {
-			return neighbor, nil
-		} else if err != nil && protocol.KindOf(err) != protocol.NoSuchBucket {
-			return "", err
-		}
-		break
-	}
-	return "", nil
 }
 
 // previewReplacement names, in a dry run, the object that e would replace or hide.

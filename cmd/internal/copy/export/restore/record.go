@@ -53,7 +53,7 @@ func (b *bucket) beginRecord(ctx context.Context) error {
 		}
 	}
 	coversEarlier := r.earlier.IsClean() || r.Prefixes == b.hashPrefixes() ||
-		slices.ContainsFunc(b.prefixes, func(p string) bool { return strings.HasPrefix(string(r.earlier.Prefix), p) })
+		slices.ContainsFunc(b.prefixes, func(p string) bool { return strings.HasPrefix(string(r.earlier.Prefix), placeOf(p).Prefix) })
 	if r.Prefixes = ""; coversEarlier {
 		r.Prefixes = b.hashPrefixes()
 	}
@@ -63,7 +63,7 @@ func (b *bucket) beginRecord(ctx context.Context) error {
 
 // scope returns the record of an unfinished import of the chosen prefixes.
 func (b *bucket) scope() importrecord.Record {
-	first, last := b.prefixes[0], b.prefixes[len(b.prefixes)-1]
+	first, last := startOf(b.prefixes[0]), startOf(b.prefixes[len(b.prefixes)-1])
 	return importrecord.Record{Prefix: []byte(first)}.Join(importrecord.Record{Prefix: []byte(last)})
 }
 

@@ -23,9 +23,9 @@ type Config struct {
 	Client *client.Client
 	Export *export.Reader
 	Run    export.Run
-	// Places are the buckets and prefixes to import. None means all buckets of Run.
+	// Places are the buckets to import, with paths as in access.Grant.WithPath. None means all buckets of Run.
 	Places []s3.ImportPlace
-	// Match says whether the prefixes of Places are whole names. If it is empty, Overwrite refuses an ambiguous one.
+	// Match, unless it is empty, makes all paths of Places whole names or bare prefixes.
 	Match string
 	// Parallel is the number of names that are imported at once.
 	Parallel int
@@ -60,11 +60,6 @@ func Import(ctx context.Context, cfg Config) ([]replicate.KeyPromotion, error) {
 	buckets, err := cfg.chooseBuckets(ctx)
 	if err != nil {
 		return nil, err
-	}
-	for _, b := range buckets {
-		if err := b.checkAmbiguity(ctx); err != nil {
-			return nil, err
-		}
 	}
 	keys, err := cfg.readIdentities(ctx)
 	if err != nil {
@@ -166,10 +161,7 @@ func (cfg Config) chooseBuckets(ctx context.Context) (chosen []*bucket, err erro
 			return nil, protocol.Errorf(protocol.InvalidArgument, "bucket %s is reserved for the cluster; import --into another bucket", b.name)
 		}
 		b.progress.Bucket = b.name
-		b.prefixes = slices.Compact(slices.Sorted(slices.Values(b.prefixes)))
-		if cfg.Match != MatchExact {
-			b.prefixes = withoutNested(b.prefixes)
-		}
+		b.prefixes = cfg.choosePaths(b.prefixes)
 		if len(b.prefixes) > 0 {
 			chosen = append(chosen, b)
 		}
@@ -187,15 +179,6 @@ func nameBuckets(buckets []export.Bucket) string {
 		names = append(names, fmt.Sprintf("%d more", len(buckets)-maxNamed))
 	}
 	return cmp.Or(strings.Join(names, ", "), "none")
-}
-
-func withoutNested(prefixes []string) (outer []string) {
-	for _, p := range slices.Sorted(slices.Values(prefixes)) {
-		if len(outer) == 0 || !strings.HasPrefix(p, outer[len(outer)-1]) {
-			outer = append(outer, p)
-		}
-	}
-	return outer
 }
 
 // readIdentities returns the identities of the chosen run, or else of the last earlier run that has some.
