@@ -182,7 +182,7 @@ func (a *applier) guardDeleteBucket(q *pb.BucketDeleteRequest, row *record.Bucke
 		return protocol.Errorf(protocol.BucketNotEmpty,
 			"a job still copies objects out of bucket %s; `ashlar job list` shows it, and `ashlar job cancel` ends it", q.Bucket)
 	}
-	return nil
+	return a.guardUndelivered(q.Bucket)
 }
 
 // recreateForOwner brings back a bucket that was deleted below feature level 4, before the object t returns from its

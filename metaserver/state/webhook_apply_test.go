@@ -28,3 +28,21 @@ func TestWebhookDoesNotPassToANamesake(t *testing.T) {
 	b.mustApply(putWebhookCommand("thumbs", "photos"))
 	b.mustApply(notifyCommand("photos", "thumbs:"))
 }
+
+func TestBucketOutlastsItsUndeliveredEvents(t *testing.T) {
+	for _, level := range []uint32{10, 11} {
+		b := bucketTest{newMachine(t)}
+		b.bootstrapAt(level, 3)
+		b.mustApply(putWebhookCommand("thumbs", "photos"))
+		b.mustApply(createBucketCommand("photos", &pb.BucketChange{}))
+		b.mustApply(notifyCommand("photos", "thumbs:"))
+		put := b.mustApply(sizedCommit("photos", "a", 100)).Version
+		removed := b.mustApply(removeObjectCommand("photos", "a")).Version
+		if level >= 11 {
+			b.mustApply(advanceDeliveryCommand("photos", "thumbs", put, false))
+			b.refuses(protocol.Busy, deleteBucketCommand("photos"))
+			b.mustApply(advanceDeliveryCommand("photos", "thumbs", removed, false))
+		}
+		b.mustApply(deleteBucketCommand("photos"))
+	}
+}

@@ -178,11 +178,34 @@ func (a *applier) followRules(bucket string, rules []*pb.NotificationRule) {
 	}
 }
 
+// listLagging returns the bucket's deliveries that have not passed its last event.
+func (a *applier) listLagging(bucket string) (lagging []Delivery) {
+	for _, d := range a.deliveriesOf(bucket) {
+		if VersionFromPB(d.Cursor).Less(VersionFromPB(a.findFeed(bucket).GetLast())) {
+			lagging = append(lagging, d)
+		}
+	}
+	return lagging
+}
+
+// guardUndelivered keeps a bucket, and so its feed, until its webhooks have all events. The error is Busy, so that clients wait
+// for a receiver that works.
+func (a *applier) guardUndelivered(bucket string) error {
+	if a.level() < 11 {
+		return nil
+	}
+	if lagging := a.listLagging(bucket); len(lagging) > 0 {
+		return protocol.Errorf(protocol.Busy, "events of bucket %s still wait for the webhook %s; delete the bucket when `ashlar webhook list` shows no lag, "+
+			"or discard them with `ashlar webhook skip %[2]s %[1]s --all`", bucket, lagging[0].Webhook)
+	}
+	return nil
+}
+
 // describeDropped describes, for the audit log, the undelivered events of the bucket's webhooks that are not in kept.
 func (a *applier) describeDropped(bucket string, kept []string) (dropped []string) {
-	for _, d := range a.deliveriesOf(bucket) {
-		if cursor := VersionFromPB(d.Cursor); !slices.Contains(kept, d.Webhook) && cursor.Less(VersionFromPB(a.findFeed(bucket).GetLast())) {
-			dropped = append(dropped, fmt.Sprintf("webhook %s may lack the events after %s", d.Webhook, cursor))
+	for _, d := range a.listLagging(bucket) {
+		if !slices.Contains(kept, d.Webhook) {
+			dropped = append(dropped, fmt.Sprintf("webhook %s may lack the events after %s", d.Webhook, VersionFromPB(d.Cursor)))
 		}
 	}
 	return dropped
