@@ -18,7 +18,7 @@
 //   - Nothing is passed unseen: the cursor passes a name only if it is copied, taken, or kept as an exception. A bucket has
 //     moved only when nothing of it is left, or the rest is explicitly skipped.
 //   - No wider access: a setting of MinIO's server that restricted access stops the start, until its loss is accepted.
-//   - No lost events: the same holds for a notification rule whose target would get no events.
+//   - No lost events: the same holds for a notification rule whose target would get no events, and for replication rules.
 //   - Only once: once clients were served, users and settings are not imported again, the cursor never goes back, and no advice
 //     repeats the move, because that would bring back what clients have deleted.
 //   - A way back: MinIO's files change only through Free, or through the choice to free them on the way.

@@ -3,6 +3,8 @@ package movein
 import (
 	"cmp"
 	"context"
+	"encoding/xml"
+	"fmt"
 	"regexp"
 	"slices"
 
@@ -30,8 +32,12 @@ func (r *run) takeOverSettings(ctx context.Context, store *miniofolder.Store) er
 		return r.refuseUnreadable(ctx, err)
 	}
 	found := minioimport.FindSafeguards(ctx, store, r.cfg.Variables)
+	var replicated []string
 	for _, bucket := range buckets {
 		settings, _ := store.Settings(ctx, bucket) // The copy reports such a bucket as lost.
+		if isReplicated(settings.Replication) {
+			replicated = append(replicated, bucket)
+		}
 		for _, arn := range targetARN.FindAllStringSubmatch(string(settings.Notification), -1) {
 			name, kind := arn[1], arn[2]
 			if why := explainLostEvents(kind, name, obstacles); why != "" {
@@ -39,7 +45,23 @@ func (r *run) takeOverSettings(ctx context.Context, store *miniofolder.Store) er
 			}
 		}
 	}
+	if len(replicated) > 0 {
+		loss := fmt.Sprintf("MinIO kept a copy of %s at another site, such as %s; here that copy gets no more changes, and `ashlar replicate` can keep a new one",
+			text.Count(len(replicated), "bucket"), replicated[0])
+		found.List = append(found.List, minioimport.Safeguard{Setting: "replication", Loss: loss})
+	}
 	return cmp.Or(ctx.Err(), r.checkSafeguards(ctx, found))
+}
+
+// isReplicated reports whether a bucket's replication settings have a rule that is not disabled, or cannot be read.
+func isReplicated(document []byte) bool {
+	var rules struct {
+		Statuses []string `xml:"Rule>Status"`
+	}
+	if err := xml.Unmarshal(document, &rules); err != nil {
+		return len(document) > 0
+	}
+	return slices.ContainsFunc(rules.Statuses, func(status string) bool { return status != "Disabled" })
 }
 
 // checkStoredRules asks for consent to each notification rule that the import has left out, whatever the cause.

@@ -52,6 +52,29 @@ func TestRefusedRulesNeedConsent(t *testing.T) {
 	must(t, start(""))
 }
 
+func TestReplicationRulesNeedConsent(t *testing.T) {
+	tier.Need(t, tier.CI)
+	source, _ := newNotifyingDrive(t, 0)
+	rule := "<ReplicationConfiguration><Rule><Status>%s</Status><DeleteReplication><Status>Enabled</Status></DeleteReplication></Rule></ReplicationConfiguration>"
+	if isReplicated(nil) || isReplicated(fmt.Appendf(nil, rule, "Disabled")) {
+		t.Error("a bucket without an enabled rule counts as replicated")
+	}
+	write(t, filepath.Join(source.Folders[0], ".minio.sys", "buckets", "files", "replication.xml"), fmt.Sprintf(rule, "Enabled"))
+	c := ashlartest.Start(t, ashlartest.WithMetaservers(1)).Client()
+	start := func(choice string) error {
+		m, err := New(Config{Source: source, HasMinIOData: true, Choice: choice})
+		must(t, err)
+		return m.Run(t.Context(), c, slog.New(slog.NewTextHandler(t.Output(), nil)))
+	}
+	err := start("")
+	refusal, isRefused := errors.AsType[*Refusal](err)
+	if !isRefused || !strings.Contains(err.Error(), "replication: MinIO kept a copy of 1 bucket") {
+		t.Fatalf("got %v, want a refusal for the replication rule", err)
+	}
+	must(t, start(regexp.MustCompile(`accept-\w+`).FindString(strings.Join(refusal.Choices, " "))))
+	must(t, start(""))
+}
+
 func TestWhichImportsBringTheRules(t *testing.T) {
 	tier.Need(t, tier.CI)
 	source, url := newNotifyingDrive(t, 1)
