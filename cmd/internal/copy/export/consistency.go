@@ -11,7 +11,7 @@ import (
 )
 
 // A snapshot does not preserve settings, tags, ACLs, locks, noncurrent versions or delete markers. If these have changed
-// before the run has read them, it starts over with a new snapshot, or reports the change.
+// before the run has read them, it starts over with a new snapshot, or fails.
 const (
 	maxSnapshotAttempts = 3
 	// maxRetriedVersions excludes buckets that take so long to read that they would only change again.
@@ -33,15 +33,16 @@ func (b *bucketRun) checkConsistency(ctx context.Context) error {
 		return errSourceChanged
 	}
 	for _, change := range changes {
-		b.warnInexact(change)
+		b.reportInexact(change)
 	}
 	b.count(func(p *Progress) { p.AttributesUnchecked = unchecked })
 	return nil
 }
 
-func (b *bucketRun) warnInexact(reason string) {
+// reportInexact fails the command. It leaves Run.Problems alone, because the run has every current object.
+func (b *bucketRun) reportInexact(reason string) {
 	b.result.Inexact = true
-	b.warnf(b.name, "the copy is not of a single point in time: %s", reason)
+	b.problemf(b.name, "the copy is not of a single point in time: %s; export again, at a time with fewer such changes", reason)
 }
 
 // findChanges describes the changes that may have affected list and describe. unchecked means that the cluster cannot

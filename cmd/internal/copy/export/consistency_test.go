@@ -22,11 +22,15 @@ func TestChangesBeforeTheListing(t *testing.T) {
 	run := func(changes, wantSnapshots int, wantNotice string, change func()) {
 		t.Helper()
 		snapshots := 0
+		var wantProblems int64
+		if wantNotice != "" {
+			wantProblems = 1
+		}
 		w.expectProblems(&faulty{afterSnapshot: func() {
 			if snapshots++; snapshots <= changes {
 				change()
 			}
-		}}, 0)
+		}}, wantProblems)
 		r := w.open()
 		w.equal("snapshots", wantSnapshots, snapshots)
 		w.equal("inexact", wantNotice != "", must(r.Buckets(w.Context(), r.manifest.Runs.last()))[0].Inexact)

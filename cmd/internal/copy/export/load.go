@@ -134,7 +134,7 @@ func (w *writer) exportBucket(ctx context.Context, name string, from *source) (B
 		}
 	}
 	if n := b.purged.Load(); n > 0 {
-		b.warnInexact(describePurged(n))
+		b.reportInexact(describePurged(n))
 	}
 	return b.result, b.catalog, b.reportReplaced()
 }

@@ -88,7 +88,7 @@ type Bucket struct {
 	Objects int64 `json:"objects,omitempty"`
 	// Incomplete counts the versions whose content or table of parts could not be copied.
 	Incomplete int64 `json:"incomplete,omitempty"`
-	// Inexact means that the copy may include changes from after At, and that the run has warned of them.
+	// Inexact means that the copy may include changes from after At, and that the run has reported them.
 	Inexact bool `json:"inexact,omitempty"`
 	// Settings is the JSON form of Info.
 	Settings json.RawMessage `json:"settings"`
