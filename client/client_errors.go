@@ -19,8 +19,8 @@ var (
 	// ErrNoSuchBucket: a call that needs a bucket, such as List, found none. The error of Stat and Get then also matches
 	// ErrNotFound.
 	ErrNoSuchBucket = errorOfKind(protocol.NoSuchBucket)
-	// ErrIncomplete: a fork or a restore has not filled the bucket, so a listing would be short, and an object that is not
-	// there may exist.
+	// ErrIncomplete: a fork, a restore, an import or a replication has not filled the bucket, so a listing would be short, and
+	// an object that is not there may exist.
 	ErrIncomplete = errorOfKind(protocol.Incomplete)
 	// ErrBucketExists: CreateBucket found a bucket with this name.
 	ErrBucketExists = errorOfKind(protocol.BucketExists)

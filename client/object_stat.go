@@ -49,6 +49,9 @@ func (c *Client) Stat(ctx context.Context, bucket, name string, opts ...Option) 
 		Bucket: bucket, Name: name, Level: o.level.toWire(), IfVersion: o.ifVersion, VersionId: o.versionID, At: o.at, StatOnly: true,
 		WithSenders: o.withSenders,
 	})
+	if o.acceptsIncomplete && errors.Is(err, ErrIncomplete) {
+		return Object{}, protocol.Errorf(protocol.NotFound, "bucket %s has no object %s yet", bucket, protocol.Quote(name))
+	}
 	if err != nil {
 		return Object{}, err
 	}

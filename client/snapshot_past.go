@@ -47,9 +47,10 @@ type Moment struct {
 // returned version treat the versions that are left as the whole history.
 //
 // It makes List, ListVersions and Find show whatever is there: nothing for a bucket that does not exist, and the objects
-// so far for one that a fork or a restore has not filled. Use it for the target of a copy, never for its source.
+// so far for one that a copy has not filled. Stat then fails with ErrNotFound in place of ErrIncomplete. Use it for the target
+// of a copy, never for its source.
 func AcceptIncomplete() Option {
-	return Option{"AcceptIncomplete", verbVersionAt | verbList | verbListVersions | verbFind, func(o *options) { o.acceptsIncomplete = true }}
+	return Option{"AcceptIncomplete", verbVersionAt | verbList | verbListVersions | verbFind | verbStat, func(o *options) { o.acceptsIncomplete = true }}
 }
 
 // VersionAt returns the log version to pass to At to read a bucket as it was at t, by the metaservers' clocks. It

@@ -17,3 +17,12 @@ const (
 	ImportCursor           = "import "
 	UnfinishedImportCursor = "unfinished import "
 )
+
+// FirstCopyLevel is the feature level from which a bucket records that its first copy is not finished.
+const FirstCopyLevel = 11
+
+// That record begins with one of these commands.
+const (
+	FirstCopyByImport    = "import"
+	FirstCopyByReplicate = "replicate"
+)

@@ -198,6 +198,7 @@ func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 	advice := m.findGatewayAdvice(ctx)
 	limit := bwlimit.New(m.BytesPerSecond)
 	lanes := md5lanes.New(min(int64(m.Parallel)*md5lanes.StreamMemory, maxLaneMemory), slog.Default())
+	firstCopies := planFirstCopies(places)
 	for _, place := range places {
 		place.Into = cmp.Or(place.Into, place.Bucket)
 		if m.Move != nil && !m.OnlySettings && !m.Move.IsMoving(place.Into) {
@@ -208,7 +209,11 @@ func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 			progress: ImportProgress{Bucket: place.Into}, warned: map[string]bool{}, failed: map[string]bool{},
 		}
 		b.clusterEncrypts, b.previewed = status.GetEncryptionRequired(), map[*carry.BucketProperty][]byte{}
+		b.firstCopy = firstCopies[place.Into]
 		err := b.run(ctx)
+		if err == nil {
+			err = b.endFirstCopy(ctx)
+		}
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		} else if err != nil {
@@ -283,6 +288,8 @@ type bucketImport struct {
 	isFreed bool
 	// keepsAges is client.Import.KeepsAge for an import that is no move.
 	keepsAges bool
+	// firstCopy is shared by the places that go into the same bucket.
+	firstCopy *firstCopy
 	// census is nil if the run takes none.
 	census *censusTaker
 	// previewed has the settings that a dry run would have stored so far.

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
@@ -183,6 +184,11 @@ func (b *bucketImport) prepare(ctx context.Context, row client.Bucket) error {
 	}
 	g := newGateway(Config{Client: b.Client})
 	if row.State == client.BucketAbsent {
+		if b.fillsBucket() {
+			if err := b.firstCopy.Begin(ctx, b.Client, &change); err != nil {
+				return err
+			}
+		}
 		created, err := b.Client.CreateBucket(ctx, b.place.Into, change)
 		if err != nil {
 			return err
@@ -194,6 +200,11 @@ func (b *bucketImport) prepare(ctx context.Context, row client.Bucket) error {
 			return fmt.Errorf("adopting the bucket: %w", err)
 		}
 	}
+	if isUnused := b.cursor.IsZero() && !b.memory.Shared; isUnused && b.fillsBucket() {
+		if err := b.firstCopy.BeginIn(ctx, b.Client, b.place.Into); err != nil {
+			return err
+		}
+	}
 	if !differs {
 		return nil
 	}
@@ -203,12 +214,51 @@ func (b *bucketImport) prepare(ctx context.Context, row client.Bucket) error {
 	return err
 }
 
-// ForgetImports removes a bucket's import state, and returns the sources that it named. Objects and settings stay.
+// firstCopy is the import of all places of a run that go into one bucket.
+type firstCopy struct {
+	carry.FirstCopy
+	// placesLeft counts those that the run has not been through.
+	placesLeft int
+}
+
+func planFirstCopies(places []ImportPlace) map[string]*firstCopy {
+	sources, prefixes := map[string][]string{}, map[string][]string{}
+	for _, p := range places {
+		into := cmp.Or(p.Into, p.Bucket)
+		sources[into] = append(sources[into], p.Bucket)
+		prefixes[into] = append(prefixes[into], p.Prefix)
+	}
+	copies := map[string]*firstCopy{}
+	for into, buckets := range sources {
+		distinct := slices.Compact(slices.Sorted(slices.Values(buckets)))
+		copies[into] = &firstCopy{carry.FirstImport(strings.Join(distinct, " "), prefixes[into]), len(buckets)}
+	}
+	return copies
+}
+
+// fillsBucket is false for a move, whose bucket is never incomplete: clients read what has not arrived from MinIO's files.
+func (b *bucketImport) fillsBucket() bool { return b.writes() && b.Move == nil && !b.OnlySettings }
+
+// endFirstCopy follows a run that has been through all names of its place.
+func (b *bucketImport) endFirstCopy(ctx context.Context) error {
+	b.firstCopy.placesLeft--
+	if b.firstCopy.placesLeft > 0 || !b.fillsBucket() {
+		return nil
+	}
+	_, err := b.firstCopy.End(ctx, b.Client, b.place.Into)
+	return err
+}
+
+// ForgetImports removes a bucket's import state, and returns the sources that it named. Objects and settings stay. Clients then
+// take the bucket for complete, even if its first import is not finished.
 func ForgetImports(ctx context.Context, c *client.Client, bucket string) (sources []string, err error) {
 	if err := protocol.CheckBucket(bucket); err != nil {
 		return nil, err
 	}
 	cursors, err := c.Cursors(ctx, bucket)
+	if err != nil {
+		return nil, err
+	}
 	for _, one := range cursors {
 		source, isMemory := strings.CutPrefix(one.Name, protocol.ImportCursor)
 		if !isMemory && !strings.HasPrefix(one.Name, protocol.UnfinishedImportCursor) {
@@ -220,6 +270,10 @@ func ForgetImports(ctx context.Context, c *client.Client, bucket string) (source
 		if isMemory {
 			sources = append(sources, source)
 		}
+	}
+	hasEnded, err := carry.AnyImport.End(ctx, c, bucket)
+	if hasEnded && len(sources) == 0 { // The import was stopped before it had stored its source.
+		sources = []string{"an unknown source"}
 	}
 	return sources, err
 }

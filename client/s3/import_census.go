@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/internal/s3/remote"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -88,7 +87,7 @@ func (t *censusTaker) noteListed(ours []ownVersion) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, o := range ours {
-		if !o.imported || o.isHiding() {
+		if !o.imported || o.describe().IsHiding() {
 			continue
 		}
 		t.next.add(o.Version, 1)
@@ -101,7 +100,7 @@ func (t *censusTaker) noteListed(ours []ownVersion) {
 // note counts a version that this run has added (1) or removed (-1). Like noteListed, it ignores the delete markers that hide
 // an object, which a source has if it is itself a copy.
 func (t *censusTaker) note(v remote.Version, n int64) {
-	isHiding := v.Marker && carry.IsHidingID(v.ID)
+	isHiding := ownVersion{Version: v, imported: true}.describe().IsHiding()
 	if t != nil && !isHiding {
 		t.mu.Lock()
 		defer t.mu.Unlock()

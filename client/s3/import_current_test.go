@@ -69,7 +69,11 @@ func testImportKilled(t *testing.T, w *importWorld) {
 		if !readsContent(r) {
 			return false
 		}
-		if here := w.to.do("GET", at, ""); here.status != http.StatusNotFound {
+		want := http.StatusNotFound
+		if refusesLast.Load() { // the first copy
+			want = http.StatusServiceUnavailable
+		}
+		if here := w.to.do("GET", at, ""); here.status != want {
 			t.Errorf("between two versions, the object reads %d %q", here.status, here.body)
 		}
 		if refusesLast.Load() && r.URL.Query().Get("versionId") == last {

@@ -10,7 +10,6 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/internal/s3/remote"
-	"github.com/ashlar/ashlar/protocol"
 )
 
 // Versions arrive oldest first, so a killed run or a failed version would leave an outdated one current. The cluster hides
@@ -20,31 +19,21 @@ import (
 // maxLastSettling is how long an import that is stopped, or has failed, may take to hide the names that it has begun.
 const maxLastSettling = 5 * time.Second
 
-func (o ownVersion) isHiding() bool { return o.Marker && o.imported && carry.IsHidingID(o.ID) }
-
 // splitHiding separates the import's own delete markers from the other versions here.
 func splitHiding(theirs []remote.Version, ours []ownVersion) (hiding, others []ownVersion) {
 	for _, o := range ours {
-		isOfSource := func(v remote.Version) bool { return v.ID == o.ID }
-		if o.isHiding() && !slices.ContainsFunc(theirs, isOfSource) {
+		// This cluster gives a provisional marker the id that it has at the source, where it may be covered by now.
+		isOfSource := func(v remote.Version) bool {
+			isCovered := describeVersion(v).IsProvisional() && v.ID != theirs[len(theirs)-1].ID
+			return v.ID == o.ID && !isCovered
+		}
+		if o.describe().IsHiding() && !slices.ContainsFunc(theirs, isOfSource) {
 			hiding = append(hiding, o)
 		} else {
 			others = append(others, o)
 		}
 	}
 	return hiding, others
-}
-
-// dropCoveredProvisional leaves out the provisional delete markers of another Ashlar cluster that have a version above them.
-// Here, that version would replace them, and every later run would miss them.
-func dropCoveredProvisional(theirs []remote.Version) (kept []remote.Version) {
-	for i, v := range theirs {
-		isCovered := v.Marker && protocol.IsProvisionalID(v.ID) && i < len(theirs)-1
-		if !isCovered {
-			kept = append(kept, v)
-		}
-	}
-	return kept
 }
 
 // arrivesHidden reports whether the cluster must keep v from becoming current. A move needs no such help, because clients read
@@ -106,7 +95,7 @@ func (b *bucketImport) isOutdated(o ownVersion, theirs []remote.Version) bool {
 	if o.Marker {
 		return false
 	}
-	at := slices.IndexFunc(theirs, func(v remote.Version) bool { return importedID(v) == o.ID && o.is(v) })
+	at := slices.IndexFunc(theirs, o.is)
 	if at < 0 {
 		return b.isWholeSource()
 	}

@@ -10,10 +10,12 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/internal/pacing/outage"
 	"github.com/ashlar/ashlar/internal/s3/remote"
 	"github.com/ashlar/ashlar/protocol"
@@ -34,11 +36,27 @@ func importedID(v remote.Version) string { return cmp.Or(v.ID, protocol.NullVers
 // requires a positive value.
 func importedDate(v remote.Version) int64 { return max(v.Modified.UnixMilli(), 1) }
 
-// is reports whether o is the source's version v. It accepts a date that was truncated to whole seconds, as happens to
-// a version that was imported by name instead of from a listing.
-func (o ownVersion) is(v remote.Version) bool {
-	here, there := importedDate(o.Version), importedDate(v)
-	return o.Marker == v.Marker && o.Size == v.Size && (here == there || o.imported && here == there-there%1000) && (v.ETag == "" || o.ETag == v.ETag)
+// describeVersion returns a version of the source as this cluster would store it.
+func describeVersion(v remote.Version) carry.Version {
+	return carry.Version{ID: importedID(v), Modified: time.UnixMilli(importedDate(v)), Size: v.Size, ETag: v.ETag, Marker: v.Marker}
+}
+
+// describe allows for the date of a version that was imported by name instead of from a listing.
+func (o ownVersion) describe() carry.Version {
+	v := describeVersion(o.Version)
+	v.Imported, v.MayBeTruncated = o.imported, o.imported
+	return v
+}
+
+// is reports whether o is the source's version v.
+func (o ownVersion) is(v remote.Version) bool { return o.describe().Same(describeVersion(v)) }
+
+func describeAll[T any](versions []T, describe func(T) carry.Version) []carry.Version {
+	described := make([]carry.Version, len(versions))
+	for i, v := range versions {
+		described[i] = describe(v)
+	}
+	return described
 }
 
 // namePlan is the import's plan for all versions of one object name. Each list is ordered oldest first.
@@ -69,8 +87,7 @@ type namePlan struct {
 
 // planName needs a version on at least one side.
 func planName(theirs []remote.Version, ours []ownVersion) *namePlan {
-	theirs = dropCoveredProvisional(theirs)
-	p := &namePlan{theirs: theirs}
+	p := &namePlan{}
 	if len(theirs) > 0 {
 		p.name = theirs[0].Name
 	} else {
@@ -87,13 +104,21 @@ func planName(theirs []remote.Version, ours []ownVersion) *namePlan {
 	if null.imported {
 		p.null = &null
 	}
-	for _, v := range theirs {
-		if o, found := here[importedID(v)]; found && o.is(v) {
+	for i, need := range carry.PlanName(describeAll(theirs, describeVersion), describeAll(ours, ownVersion.describe)) {
+		v := theirs[i]
+		switch need {
+		case carry.Covered:
+			continue
+		case carry.Present:
+			o := here[importedID(v)]
 			v.Modified, p.here[v.ID] = o.Modified, o
-			p.present, p.late, p.missing = append(p.present, v), append(p.late, p.missing...), nil
-		} else {
+			p.present = append(p.present, v)
+		case carry.Late:
+			p.late = append(p.late, v)
+		case carry.Missing:
 			p.missing = append(p.missing, v)
 		}
+		p.theirs = append(p.theirs, theirs[i])
 		delete(here, importedID(v))
 	}
 	for _, o := range ours {
@@ -369,7 +394,11 @@ func (b *bucketImport) bringName(ctx context.Context, p *namePlan) error {
 func (b *bucketImport) changeVersions(ctx context.Context, p *namePlan) error {
 	for _, v := range p.present {
 		b.countPresent(v)
-		if err := b.check(ctx, v, cmp.Or(b.completePartTable(ctx, v, p.here[v.ID]), b.compareVersion(ctx, v, p.here[v.ID]))); err != nil {
+		err := b.completePartTable(ctx, v, p.here[v.ID])
+		if err == nil {
+			err = b.compareVersion(ctx, v, p.here[v.ID])
+		}
+		if err := b.check(ctx, v, err); err != nil {
 			return err
 		}
 	}

@@ -356,13 +356,13 @@ func testImportNeedsItsDeny(t *testing.T, w *importWorld) {
 		var problems []s3.ImportProblem
 		m.Problem = func(p s3.ImportProblem) { problems = append(problems, p) }
 		err := w.connect(m).Run(t.Context(), s3.ImportPlace{Bucket: w.bucket, Into: into})
-		if isRefused := strings.Contains(fmt.Sprint(err, problems), "--accept-wider-access"); isRefused != (status == 404) {
+		if isRefused := strings.Contains(fmt.Sprint(err, problems), "--accept-wider-access"); isRefused != (status == 503) {
 			t.Errorf("into %s: %v, %+v", into, err, problems)
 		}
 		w.to.must(status, "GET", "/"+into+"/secret", "")
 	}
 	deny(w.from, w.bucket)
-	expect(s3.Import{}, "renamed", 404) // The policy names the old bucket.
+	expect(s3.Import{}, "renamed", 503) // The policy names the old bucket.
 	deny(w.to, "renamed")
 	expect(s3.Import{}, "renamed", 200)
 	expect(s3.Import{AcceptWiderAccess: true}, "accepted", 200)
@@ -376,10 +376,10 @@ func testImportNeedsItsDeny(t *testing.T, w *importWorld) {
 		})
 	}
 	refusePolicy(http.StatusForbidden)
-	expect(s3.Import{}, "unreadable", 404)
+	expect(s3.Import{}, "unreadable", 503)
 	expect(s3.Import{AcceptWiderAccess: true}, "unreadable", 200)
 	refusePolicy(http.StatusBadRequest)
-	expect(s3.Import{}, "failing", 404)
+	expect(s3.Import{}, "failing", 503)
 	for _, status := range []int{http.StatusNotImplemented, http.StatusMethodNotAllowed} {
 		refusePolicy(status)
 		expect(s3.Import{}, fmt.Sprint("no-policies-", status), 200)
@@ -457,7 +457,8 @@ func testImportStopped(t *testing.T, w *importWorld) {
 		}
 	}
 	wantCursors(2)
-	w.to.must(404, "GET", "/"+w.bucket+"/name", "")
+	w.to.must(503, "GET", "/"+w.bucket+"?list-type=2", "")
+	w.to.must(503, "GET", "/"+w.bucket+"/name", "")
 	w.fault.Store(nil)
 	w.run(s3.Import{}, s3.ImportProgress{Copied: 2, Present: 2})
 	w.wantSame()

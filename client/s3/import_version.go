@@ -88,7 +88,7 @@ func (b *bucketImport) writeOnce(ctx context.Context, v remote.Version, write fu
 	fenced := func() error { return b.Move.Write(ctx, b.place.Into, v.Name, write) }
 	return outage.ForCluster(b.Client).DoWrite(ctx, fenced, func() (bool, error) {
 		ours, err := b.findOwnName(ctx, v.Name)
-		return slices.ContainsFunc(ours, func(o ownVersion) bool { return o.ID == importedID(v) && o.is(v) }), err
+		return slices.ContainsFunc(ours, func(o ownVersion) bool { return o.is(v) }), err
 	})
 }
 

@@ -8,6 +8,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // modelRun is what a listed run must restore.
@@ -236,7 +238,7 @@ func describeRest(state bucketState, missing []namedProblem) string {
 		case slices.ContainsFunc(missing, func(p namedProblem) bool { return p.names(v) }):
 		case !v.isMarker() || !slices.ContainsFunc(missing, func(p namedProblem) bool { return p.Name == v.name }):
 			lines = append(lines, v.line)
-		case !strings.HasPrefix(v.id, "restored-"):
+		case !strings.HasPrefix(v.id, protocol.HidingIDPrefix):
 			lines = append(lines, strings.Replace(v.line, "latest=true", "latest=false", 1))
 		}
 	}

@@ -262,7 +262,8 @@ func restoreAfterDisaster(w *world) bool {
 	args := append(e.command("import"), "--keys", "--accept-old-keys", "--at", fmt.Sprint(run.number))
 	running, watched := s.begin(args...), pick(w, slices.Sorted(maps.Keys(run.moments))...)
 	running.pollUntil(func() bool {
-		return bytes.Contains(s.read(request{key: operator, method: "GET", path: watched, query: "versions"}).Body, []byte("<Key>"))
+		a, _ := s.send(request{key: operator, method: "GET", path: watched, query: "versions"})
+		return a != nil && (bytes.Contains(a.Body, []byte("the first copy")) || bytes.Contains(a.Body, []byte("<Key>")))
 	})
 	running.kill()
 	<-running.ended

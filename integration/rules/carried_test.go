@@ -119,8 +119,9 @@ func TestCopiesKnowEveryField(t *testing.T) {
 		}
 	}
 	for number, name := range pb.SettingKind_name {
-		// The standby setting holds other properties until a promotion.
-		if number != 0 && pb.SettingKind(number) != pb.SettingKind_SETTING_KIND_STANDBY && !slices.ContainsFunc(carry.BucketProperties, func(p *carry.BucketProperty) bool { return carry.KindOf(p) == pb.SettingKind(number) }) {
+		// The standby setting holds other properties until a promotion, and each copy has its own first-copy setting.
+		isOfCopy := pb.SettingKind(number) == pb.SettingKind_SETTING_KIND_STANDBY || pb.SettingKind(number) == pb.SettingKind_SETTING_KIND_FIRST_COPY
+		if number != 0 && !isOfCopy && !slices.ContainsFunc(carry.BucketProperties, func(p *carry.BucketProperty) bool { return carry.KindOf(p) == pb.SettingKind(number) }) {
 			t.Errorf("No property describes %s. Add one to client/carry/bucket.go, with verdicts in replicate.go and import.go.", name)
 		}
 	}

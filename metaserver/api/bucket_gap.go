@@ -33,14 +33,17 @@ type lookupFunc = func(state.Reader, *pb.LookupRequest) (*pb.LookupAnswer, error
 func explainingMiss(lookUp lookupFunc) lookupFunc {
 	return func(r state.Reader, q *pb.LookupRequest) (*pb.LookupAnswer, error) {
 		found, missed := lookUp(r, q)
-		if protocol.KindOf(missed) != protocol.NotFound || q.GetAt() != nil {
+		// A provisional delete marker stands for a version that is still to come.
+		isAwaited := q.GetVersionId() == "" && protocol.IsProvisionalID(found.GetObject().GetVersionId())
+		isMiss := protocol.KindOf(missed) == protocol.NotFound || isAwaited
+		if !isMiss || q.GetAt() != nil {
 			return found, missed
 		}
 		switch gap, err := state.FindBucketGap(r, q.GetBucket(), q.GetName()); {
 		case err != nil:
 			return nil, err
 		case gap == nil:
-			return nil, missed
+			return found, missed
 		case gap.GetIsAbsent():
 			// The kind stays, because programs look for an object before the put that creates its bucket.
 			return nil, &protocol.Error{Kind: protocol.NotFound, Detail: protocol.AsError(missed).Detail + ", which does not exist", LacksBucket: true}

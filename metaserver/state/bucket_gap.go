@@ -22,6 +22,8 @@ func FindBucketGap(r Reader, bucket, prefix string) (*pb.BucketGap, error) {
 		return findAbsence(r, bucket, row)
 	case row.UnfinishedFork != nil:
 		return &pb.BucketGap{Detail: protocol.AsError(unfinishedForkError(bucket, row.UnfinishedFork)).Detail}, nil
+	case HasSetting(row, kindFirstCopy):
+		return findFirstCopy(r, bucket)
 	case row.Returned != nil:
 		return findRunningReturn(r, bucket, prefix, row)
 	}

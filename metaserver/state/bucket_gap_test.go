@@ -1,9 +1,11 @@
 package state_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -41,5 +43,23 @@ func TestBucketThatReturnsHasAGapUntilItsJobEnds(t *testing.T) {
 		if gap := findGap(""); gap != nil {
 			t.Errorf("after the job: %v", gap)
 		}
+	}
+}
+
+func TestFirstCopyIsAGapFromLevel11(t *testing.T) {
+	begun := &pb.BucketSetting{Kind: pb.SettingKind_SETTING_KIND_FIRST_COPY, Value: []byte(protocol.FirstCopyByReplicate)}
+	old := bucketTest{newMachine(t)}
+	old.bootstrapAt(protocol.FirstCopyLevel-1, 0)
+	old.refuses(protocol.Unsupported, createBucketCommand("docs", changeOfSettings(begun)))
+
+	b := bucketTest{newMachine(t)}
+	b.bootstrapAt(protocol.FirstCopyLevel, 0)
+	b.mustApply(createBucketCommand("docs", changeOfSettings(begun)))
+	if gap, err := state.FindBucketGap(b.table, "docs", "a"); err != nil || !strings.Contains(gap.GetDetail(), "`ashlar replicate promote docs`") {
+		t.Errorf("during the copy: %v, %v", gap, err)
+	}
+	b.mustApply(updateBucketCommand("docs", changeOfSettings(&pb.BucketSetting{Kind: begun.Kind, Remove: true})))
+	if gap, err := state.FindBucketGap(b.table, "docs", "a"); err != nil || gap != nil {
+		t.Errorf("after the copy: %v, %v", gap, err)
 	}
 }

@@ -22,6 +22,7 @@ var settingKinds = []settingKind{
 	standbySetting,
 	encryptionSetting,
 	websiteSetting,
+	firstCopySetting,
 	// A policy is parsed before the command is proposed to Raft. If the state machine parsed it, every addition to the
 	// policy language would need a new feature level.
 	{kind: pb.SettingKind_SETTING_KIND_POLICY, name: "policy", maxSize: access.MaxPolicySize, decidesAccess: true},

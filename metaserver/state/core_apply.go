@@ -143,7 +143,7 @@ func (a *applier) runCommand(c *record.Command) *record.Result {
 	if err := a.guardKeyRights(c); err != nil {
 		return a.refuseWith(err)
 	}
-	if err := cmp.Or(a.guardSecondSite(c), a.guardIdentities(c), a.guardEncryptionSetting(c), a.guardWebsiteSetting(c)); err != nil {
+	if err := cmp.Or(a.guardSecondSite(c), a.guardIdentities(c), a.guardEncryptionSetting(c), a.guardWebsiteSetting(c), a.guardFirstCopySetting(c)); err != nil {
 		return a.refuseWith(err)
 	}
 	if err := a.guardLeadership(c); err != nil {

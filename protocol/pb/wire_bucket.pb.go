@@ -164,6 +164,8 @@ const (
 	SettingKind_SETTING_KIND_ENCRYPTION SettingKind = 21
 	// S3's website configuration in JSON.
 	SettingKind_SETTING_KIND_WEBSITE SettingKind = 24
+	// An import or a replication has not filled the bucket yet. The text begins with its command. Only operators store it.
+	SettingKind_SETTING_KIND_FIRST_COPY SettingKind = 28
 )
 
 // Enum value maps for SettingKind.
@@ -181,6 +183,7 @@ var (
 		20: "SETTING_KIND_STANDBY",
 		21: "SETTING_KIND_ENCRYPTION",
 		24: "SETTING_KIND_WEBSITE",
+		28: "SETTING_KIND_FIRST_COPY",
 	}
 	SettingKind_value = map[string]int32{
 		"SETTING_KIND_UNKNOWN":             0,
@@ -195,6 +198,7 @@ var (
 		"SETTING_KIND_STANDBY":             20,
 		"SETTING_KIND_ENCRYPTION":          21,
 		"SETTING_KIND_WEBSITE":             24,
+		"SETTING_KIND_FIRST_COPY":          28,
 	}
 )
 
@@ -2359,7 +2363,7 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\x15BUCKET_STATE_IMPLICIT\x10\x02\x12\x17\n" +
 	"\x13BUCKET_STATE_MARKED\x10\x03\x12\x19\n" +
 	"\x15BUCKET_STATE_ADOPTING\x10\x04\x12\x18\n" +
-	"\x14BUCKET_STATE_CREATED\x10\x05*\xd3\x02\n" +
+	"\x14BUCKET_STATE_CREATED\x10\x05*\xf0\x02\n" +
 	"\vSettingKind\x12\x18\n" +
 	"\x14SETTING_KIND_UNKNOWN\x10\x00\x12\x15\n" +
 	"\x11SETTING_KIND_TAGS\x10\x01\x12\x14\n" +
@@ -2372,7 +2376,8 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\x1aSETTING_KIND_NOTIFICATIONS\x10\b\x12\x18\n" +
 	"\x14SETTING_KIND_STANDBY\x10\x14\x12\x1b\n" +
 	"\x17SETTING_KIND_ENCRYPTION\x10\x15\x12\x18\n" +
-	"\x14SETTING_KIND_WEBSITE\x10\x18B-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
+	"\x14SETTING_KIND_WEBSITE\x10\x18\x12\x1b\n" +
+	"\x17SETTING_KIND_FIRST_COPY\x10\x1cB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
 
 var (
 	file_wire_bucket_proto_rawDescOnce sync.Once

@@ -16,10 +16,10 @@ var errNoPlace = errors.New("the source has restored this version below newer on
 
 func (t *turn) apply(ctx context.Context) (err error) {
 	switch s := t.step; {
-	case s.kind == stepBring && !s.marker && !t.DryRun:
+	case s.kind == stepBring && !s.Marker && !t.DryRun:
 		err = t.bringObject(ctx)
 	case s.kind == stepBring:
-		if !s.marker { // a dry run
+		if !s.Marker { // a dry run
 			if o, err := t.statSource(ctx); o == nil || err != nil {
 				return err
 			}
@@ -51,11 +51,11 @@ func (t *turn) countIf(err error, change func(*Result)) {
 }
 
 func (r *Result) countBrought(v version, stats client.Stats) {
-	if v.marker {
+	if v.Marker {
 		r.Deletes++
 		return
 	}
-	r.Versions, r.Bytes, r.Sent = r.Versions+1, r.Bytes+v.size, r.Sent+stats.BytesSent+stats.BytesInline
+	r.Versions, r.Bytes, r.Sent = r.Versions+1, r.Bytes+v.Size, r.Sent+stats.BytesSent+stats.BytesInline
 }
 
 // commit waits for the earlier changes in this replication queue (lane). It then commits a change of object version v,
@@ -80,27 +80,27 @@ func (t *turn) commit(ctx context.Context, v version, next func() *pb.ReplicaLan
 // of object version v, without the cursor. The target cluster detects conflicts with its own writes at commit, so admit
 // checks for them only in a dry run, and to waive them for a former source that has rejoined as a target.
 func (t *turn) admit(ctx context.Context, v version) (m client.Import, err error) {
-	m = client.Import{VersionID: v.id, Modified: v.modified, Overwrite: t.Overwrite, Noncurrent: t.step.isNoncurrent && !v.marker}
+	m = client.Import{VersionID: v.ID, Modified: v.Modified, Overwrite: t.Overwrite, Noncurrent: t.step.isNoncurrent && !v.Marker}
 	if err := t.await(ctx); err != nil || t.Overwrite || t.absent || !t.DryRun && t.head.GetRejoined() == nil {
 		return m, err
 	}
 	// The commit verifies that newest is still the object's latest version, so a write between these reads and the
 	// commit cannot go unnoticed.
 	var newest client.Version
-	if err := t.walkTarget(ctx, func(v version) bool { newest = v.first; return false }); err != nil {
+	if err := t.walkTarget(ctx, func(v version) bool { newest = v.First; return false }); err != nil {
 		return m, err
 	}
-	touched := []string{v.id}
-	if t.step.kind == stepBring || v.isHiding() {
+	touched := []string{v.ID}
+	if t.step.kind == stepBring || v.IsHiding() {
 		touched = append(touched, "")
 	}
 	for _, id := range touched {
-		o, err := t.Target.Stat(ctx, t.name, t.step.name, client.WithVersionID(id))
+		o, err := t.Target.Stat(ctx, t.name, t.step.name, client.WithVersionID(id), client.AcceptIncomplete())
 		switch {
 		case errors.Is(err, client.ErrNotFound):
 		case err != nil:
 			return m, err
-		case o.Imported || t.isRejoined(versionOf(o, false)):
+		case o.Imported || t.isRejoined(carry.VersionOf(o, false)):
 		case t.DryRun:
 			return m, protocol.Errorf(protocol.Conflict, "%s in bucket %s was written in this cluster, at version %s",
 				protocol.Quote(o.Name), t.name, o.Version)
@@ -117,7 +117,7 @@ func (t *turn) admit(ctx context.Context, v version) (m client.Import, err error
 func (t *turn) walkTarget(ctx context.Context, fn func(version) bool) error {
 	const page = 8 // most walks end with the first version
 	for e, err := range t.Target.ListVersions(ctx, t.name, client.WithPrefix(t.step.name), client.WithPageSize(page), client.AcceptIncomplete()) {
-		if t.progress(); err != nil || e.Name != t.step.name || !fn(versionOf(e.Object, e.DeleteMarker)) {
+		if t.progress(); err != nil || e.Name != t.step.name || !fn(carry.VersionOf(e.Object, e.DeleteMarker)) {
 			return err
 		}
 	}
@@ -127,9 +127,9 @@ func (t *turn) walkTarget(ctx context.Context, fn func(version) bool) error {
 // source identifies the object version to replicate by its position in the source cluster's log, because the version id
 // "null" may by now refer to a later write.
 func (t *turn) source() client.Source {
-	id := protocol.PositionOf(t.step.first)
+	id := protocol.PositionOf(t.step.First)
 	if t.step.kind == stepRetryPurge {
-		id = t.step.id
+		id = t.step.ID
 	}
 	return client.Source{Bucket: t.name, Name: t.step.name, VersionID: id}
 }
@@ -240,7 +240,7 @@ func (t *turn) commitDelete(ctx context.Context, v version, next func() *pb.Repl
 	err := t.commit(ctx, v, next, func(m client.Import) (client.Version, error) {
 		return t.Target.ImportDelete(ctx, t.name, t.step.name, m)
 	})
-	if err == nil && t.DryRun && !v.marker && !t.absent {
+	if err == nil && t.DryRun && !v.Marker && !t.absent {
 		return t.previewDelete(ctx, v)
 	}
 	return err
@@ -268,8 +268,8 @@ func (t *turn) update(ctx context.Context) error {
 	if err = cmp.Or(err, t.await(ctx)); err != nil || theirs == nil || t.absent {
 		return err
 	}
-	ours, err := t.Target.Stat(ctx, t.name, t.step.name, client.WithVersionID(t.step.id))
-	switch missing := errors.Is(err, client.ErrNotFound) || err == nil && !versionOf(ours, false).isSame(t.step.version); {
+	ours, err := t.Target.Stat(ctx, t.name, t.step.name, client.WithVersionID(t.step.ID), client.AcceptIncomplete())
+	switch missing := errors.Is(err, client.ErrNotFound) || err == nil && !carry.VersionOf(ours, false).Same(t.step.version); {
 	case missing && t.step.kind == stepExpect:
 		return errNoPlace
 	case missing:

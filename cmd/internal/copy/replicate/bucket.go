@@ -49,9 +49,11 @@ type bucket struct {
 	sourceIsPartial bool
 	// restarted is set once the full resync that the options Compare, Overwrite or StartOver request has begun.
 	restarted bool
-	// goal is the source's metadata version when the run began. A one-shot run stops at that version, so it ends even
-	// if clients write faster than it replicates.
+	// goal is the source's metadata version when the run began, or its comparison ended. A one-shot run stops at that
+	// version, so it ends even if clients write faster than it replicates.
 	goal client.Version
+	// hasReachedGoal is set when the feed has come to goal since the last plan, which ends a first copy.
+	hasReachedGoal bool
 	// versioned says whether the source has versioning. absent is set in a dry run without a target bucket.
 	versioned, absent bool
 	// sourceIsThorough is pb.Standby.Thorough of the source bucket.

@@ -6,9 +6,9 @@ import (
 	"iter"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -24,30 +24,7 @@ const (
 	MaxVersionsOfName = 1 << 20
 )
 
-// version is what a listing says about an object version or a delete marker.
-type version struct {
-	id string
-	// first is the metadata version at which this object version was written, in the cluster that lists it.
-	first            client.Version
-	modified         time.Time
-	size             int64
-	digest           client.Hash
-	marker, imported bool
-}
-
-func versionOf(o client.Object, marker bool) version {
-	return version{
-		id: cmp.Or(o.VersionID, protocol.NullVersionID), first: cmp.Or(o.First, o.Version), modified: o.Modified,
-		size: o.Size, digest: o.Digest, marker: marker, imported: o.Imported,
-	}
-}
-
-// isSame reports whether two clusters have the same version. Equal ids are not enough: "null" is reused, and each
-// cluster generates its own ids.
-func (v version) isSame(o version) bool {
-	return v.id == o.id && v.modified.Equal(o.modified) && v.size == o.size &&
-		v.marker == o.marker && (v.digest == o.digest || v.digest.IsZero() || o.digest.IsZero())
-}
+type version = carry.Version
 
 // listing reads the versions of a bucket name by name.
 type listing struct {
@@ -59,14 +36,14 @@ type listing struct {
 
 // list starts a listing of the object versions under the included prefixes, for names that sort after the name in
 // after. The caller must call stop.
-func (b *bucket) list(ctx context.Context, c *client.Client, after string) (*listing, error) {
+func (b *bucket) list(ctx context.Context, c *client.Client, after string, opts ...client.Option) (*listing, error) {
 	l := &listing{}
 	l.next, l.stop = iter.Pull2(func(yield func(client.VersionEntry, error) bool) {
 		for _, root := range b.selection.roots() {
 			if root < after && !strings.HasPrefix(after, root) || c == b.Target && b.absent {
 				continue
 			}
-			for e, err := range c.ListVersions(ctx, b.name, client.WithPrefix(root), client.StartAfter(after)) {
+			for e, err := range c.ListVersions(ctx, b.name, append(opts, client.WithPrefix(root), client.StartAfter(after))...) {
 				if b.progress(); !yield(e, err) {
 					return
 				}
@@ -87,7 +64,7 @@ func (l *listing) take(name string) (versions []version, err error) {
 		if len(versions) == MaxVersionsOfName {
 			return nil, protocol.Errorf(protocol.TooLarge, "%s has more than %d versions; delete some, or exclude it", protocol.Quote(name), MaxVersionsOfName)
 		}
-		versions = append(versions, versionOf(l.ahead.Object, l.ahead.DeleteMarker))
+		versions = append(versions, carry.VersionOf(l.ahead.Object, l.ahead.DeleteMarker))
 		err = l.advance()
 	}
 	return versions, err
@@ -108,6 +85,14 @@ func (b *bucket) compareBatch(ctx context.Context) error {
 	}
 	if err := b.runSteps(ctx, batch.steps); err != nil {
 		return err
+	}
+	if batch.last == "" && !b.DryRun {
+		// Objects that were replaced during the comparison are missing or hidden until the feed has come this far.
+		present, err := b.readPresent(ctx)
+		if err != nil {
+			return err
+		}
+		b.goal = b.goal.Max(present)
 	}
 	b.changeHead(func(head *pb.Replica) {
 		head.Comparing, head.After = batch.last != "", batch.last
@@ -146,7 +131,7 @@ func (b *bucket) planComparison(ctx context.Context) (batch comparison, err erro
 	if err != nil {
 		return batch, atSource(err)
 	}
-	target, err := b.list(ctx, b.Target, b.head.GetAfter())
+	target, err := b.list(ctx, b.Target, b.head.GetAfter(), client.AcceptIncomplete())
 	defer target.stop()
 	if err != nil {
 		return batch, err
@@ -166,7 +151,7 @@ func (b *bucket) planComparison(ctx context.Context) (batch comparison, err erro
 		}
 		compared += max(len(theirs), len(ours))
 		for _, v := range theirs {
-			batch.versions, batch.bytes = batch.versions+1, batch.bytes+uint64(v.size)
+			batch.versions, batch.bytes = batch.versions+1, batch.bytes+uint64(v.Size)
 		}
 		if !b.selection.includes(name) || name <= b.lanes[laneOf(name)].value.GetAfter() {
 			continue
@@ -185,39 +170,40 @@ func (b *bucket) planComparison(ctx context.Context) (batch comparison, err erro
 // A replicated version always becomes the newest one at the target. So only versions newer than every version that both
 // sides share are copied. If an older one is missing, the target has deleted it or the source has restored it.
 func (b *bucket) compareName(name string, theirs, ours []version) (steps []step) {
-	oursByID, theirIDs := make(map[string]version, len(ours)), make(map[string]bool, len(theirs))
-	for _, v := range ours {
-		oursByID[v.id] = v
-	}
+	oldestFirst := slices.Clone(theirs)
+	slices.Reverse(oldestFirst)
+	theirIDs := make(map[string]bool, len(theirs))
 	fed := b.fedUpTo(&b.lanes[laneOf(name)])
+	servesObject := len(ours) > 0 && !ours[0].Marker
 	var missing []version
-	common, awaitsImport := false, false
-	for _, v := range theirs {
-		theirIDs[v.id] = true
+	hidesLast := false
+	for i, need := range slices.Backward(carry.PlanName(oldestFirst, ours)) {
+		v := oldestFirst[i]
+		theirIDs[v.ID] = true
 		switch {
-		case v.isSame(oursByID[v.id]):
-			if common = true; !v.marker {
-				steps = append(steps, step{kind: stepUpdate, name: name, version: v})
-			}
-		case !common && !fed.Less(v.first):
-			missing = append(missing, v)
-		case !common:
-			// The feed will bring v. An imported version replaces the provisional marker that may have hidden the one before it.
-			awaitsImport = v.imported
-		case !protocol.IsProvisionalID(v.id): // The version above such a marker has replaced it here.
+		case need == carry.Present && !v.Marker:
+			steps = append(steps, step{kind: stepUpdate, name: name, version: v})
+		case need == carry.Late:
 			b.noteOlderMissing(name, v)
+		case need != carry.Missing:
+		case fed.Less(v.First):
+			// The feed will bring v. The version before it may have been outdated long ago, if one between them was purged. That
+			// is mere lag only if the target serves a still older one. Before an imported version, it may never have been current.
+			hidesLast = v.Imported || !servesObject
+		default:
+			missing = append(missing, v)
 		}
 	}
 	deletes := false
 	for _, v := range slices.Backward(ours) { // so no deleted version becomes current for a moment
-		stillHides := v.isHiding() && v.id == ours[0].id
-		if !theirIDs[v.id] && b.mayDelete(v) && !stillHides {
+		stillHides := v.IsHiding() && v.ID == ours[0].ID
+		if !theirIDs[v.ID] && b.mayDelete(v) && !stillHides {
 			steps = append(steps, step{kind: stepDelete, name: name, version: v})
 			deletes = true
 		}
 	}
 	for i, v := range slices.Backward(missing) {
-		isNoncurrent := i > 0 || awaitsImport
+		isNoncurrent := i > 0 || hidesLast
 		steps = append(steps, step{kind: stepBring, name: name, version: v, isNoncurrent: isNoncurrent && !b.ignoresCurrent})
 	}
 	// A lock may refuse a delete, and so leave another version current than the listings suggest.
@@ -231,13 +217,13 @@ func (b *bucket) compareName(name string, theirs, ours []version) (steps []step)
 // stepFollow may mend.
 func (b *bucket) hasOtherCurrent(theirs, ours []version) bool {
 	switch {
-	case len(ours) == 0 || len(theirs) > 0 && theirs[0].isSame(ours[0]):
+	case len(ours) == 0 || len(theirs) > 0 && theirs[0].Same(ours[0]):
 		return false
-	case ours[0].marker:
-		sourceHasObject := len(theirs) > 0 && !theirs[0].marker
-		return sourceHasObject || b.Purge && ours[0].isHiding()
+	case ours[0].Marker:
+		sourceHasObject := len(theirs) > 0 && !theirs[0].Marker
+		return sourceHasObject || b.Purge && ours[0].IsHiding()
 	}
-	return b.wasAtSource(ours[0]) || slices.ContainsFunc(theirs, ours[0].isSame)
+	return b.wasAtSource(ours[0]) || slices.ContainsFunc(theirs, ours[0].Same)
 }
 
 // noteOlderMissing notes that an older version is missing. This is not a failure, because the target's own lifecycle
@@ -246,7 +232,7 @@ func (b *bucket) noteOlderMissing(name string, v version) {
 	if b.olderMissing++; b.olderMissing > maxOlderLogged {
 		return
 	}
-	b.log.Info("an older version of the source is missing here", "name", name, "version_id", v.id)
+	b.log.Info("an older version of the source is missing here", "name", name, "version_id", v.ID)
 	b.changeRemarks(func(r *remarks) {
 		r.older = "older versions are missing here and cannot be inserted below newer ones: they have expired or were deleted here, " +
 			"or the source has undeleted them; the log names the first ones"
@@ -256,14 +242,14 @@ func (b *bucket) noteOlderMissing(name string, v version) {
 // wasAtSource reports whether the source has had a version of the target. One that was written before the replication
 // began, or before `ashlar import` finished, may never have existed there.
 func (b *bucket) wasAtSource(v version) bool {
-	return b.isRejoined(v) || v.imported && !b.isImporting && pbversion.From(b.head.GetBegan()).Max(b.lastImport).Less(v.first)
+	return b.isRejoined(v) || v.Imported && !b.isImporting && pbversion.From(b.head.GetBegan()).Max(b.lastImport).Less(v.First)
 }
 
 // mayDelete reports whether an object version at the target may be deleted because the source lacks it.
 func (b *bucket) mayDelete(v version) bool {
 	wasThere := b.wasAtSource(v)
 	if b.Purge {
-		return wasThere || v.imported && !b.sourceIsPartial && b.lastImport.IsZero()
+		return wasThere || v.Imported && !b.sourceIsPartial && b.lastImport.IsZero()
 	}
-	return !b.versioned && v.id == protocol.NullVersionID && wasThere
+	return !b.versioned && v.ID == protocol.NullVersionID && wasThere
 }

@@ -20,10 +20,8 @@ import (
 
 var errHidden = errors.New("the source has gone back to an older version, but the object is hidden here")
 
-func (v version) isHiding() bool { return v.marker && v.imported && carry.IsHidingID(v.id) }
-
 // isReplicated reports whether replication may hide or remove a version of the target without a conflict.
-func (b *bucket) isReplicated(v version) bool { return v.imported || b.isRejoined(v) }
+func (b *bucket) isReplicated(v version) bool { return v.Imported || b.isRejoined(v) }
 
 // followCurrent gives the object the source's current version, or none.
 func (t *turn) followCurrent(ctx context.Context) error {
@@ -43,9 +41,9 @@ func (t *turn) followCurrent(ctx context.Context) error {
 	switch fed := t.fedUpTo(t.lane).Max(t.step.endsEvent); {
 	case theirs == nil:
 		return t.hide(ctx)
-	case fed.Less(theirs.first): // A later event brings it.
+	case fed.Less(theirs.First): // A later event brings it.
 		return nil
-	case theirs.marker:
+	case theirs.Marker:
 		return t.hide(ctx)
 	}
 	return t.uncover(ctx, *theirs)
@@ -63,7 +61,7 @@ func (t *turn) readNewestAtSource(ctx context.Context) (*version, error) {
 		if err != nil || e.Name != t.step.name {
 			return nil, atSource(err)
 		}
-		return new(versionOf(e.Object, e.DeleteMarker)), nil
+		return new(carry.VersionOf(e.Object, e.DeleteMarker)), nil
 	}
 	return nil, nil
 }
@@ -86,11 +84,11 @@ func (t *turn) dropIdleMarker(ctx context.Context, theirs *version) error {
 		return nil
 	}
 	ours, err := t.readNewestAtTarget(ctx, 2)
-	if err != nil || len(ours) == 0 || !ours[0].isHiding() {
+	if err != nil || len(ours) == 0 || !ours[0].IsHiding() {
 		return err
 	}
-	hidesObject := len(ours) == 2 && !ours[1].marker
-	isOfSource := theirs != nil && theirs.isSame(ours[0])
+	hidesObject := len(ours) == 2 && !ours[1].Marker
+	isOfSource := theirs != nil && theirs.Same(ours[0])
 	if hidesObject || isOfSource {
 		return nil
 	}
@@ -100,7 +98,7 @@ func (t *turn) dropIdleMarker(ctx context.Context, theirs *version) error {
 // hide leaves the object without a current version, unless that was written at the target.
 func (t *turn) hide(ctx context.Context) error {
 	ours, err := t.readNewestAtTarget(ctx, 1)
-	if err != nil || len(ours) == 0 || ours[0].marker || !t.isReplicated(ours[0]) {
+	if err != nil || len(ours) == 0 || ours[0].Marker || !t.isReplicated(ours[0]) {
 		return err
 	}
 	target, err := t.Target.Bucket(ctx, t.name)
@@ -111,7 +109,7 @@ func (t *turn) hide(ctx context.Context) error {
 		return t.commitDelete(ctx, ours[0], t.laneValue)
 	}
 	made := carry.NewHidingMarker()
-	marker := version{id: made.VersionID, modified: made.Modified, marker: true, imported: true}
+	marker := version{ID: made.VersionID, Modified: made.Modified, Marker: true, Imported: true}
 	return t.commit(ctx, marker, t.laneValue, func(m client.Import) (client.Version, error) {
 		return t.Target.ImportMarker(ctx, t.name, t.step.name, m)
 	})
@@ -121,7 +119,7 @@ func (t *turn) hide(ctx context.Context) error {
 // versioning, that deletes what may be the last readable copy, so the note for the report says where the copy is.
 func (t *turn) hideOutdated(ctx context.Context) (note string, err error) {
 	theirs, err := t.readNewestAtSource(ctx)
-	if err != nil || theirs == nil || theirs.first != t.step.first || t.absent {
+	if err != nil || theirs == nil || theirs.First != t.step.First || t.absent {
 		return "", err
 	}
 	target, err := t.Target.Bucket(ctx, t.name)
@@ -164,7 +162,7 @@ func (t *turn) uncover(ctx context.Context, want version) error {
 	var above []version
 	found := false
 	err := t.walkTarget(ctx, func(v version) bool {
-		found = v.isSame(want)
+		found = v.Same(want)
 		if !found {
 			above = append(above, v)
 		}
@@ -193,10 +191,10 @@ func (t *turn) uncover(ctx context.Context, want version) error {
 
 // removeAbove removes versions, which are ordered newest first. It fails with errHidden if one of them has to stay.
 func (t *turn) removeAbove(ctx context.Context, versions []version) error {
-	if at := slices.IndexFunc(versions, func(v version) bool { return !v.marker && !t.isReplicated(v) }); at >= 0 {
-		return fmt.Errorf("%w: version %s was written here; delete it", errHidden, versions[at].id)
+	if at := slices.IndexFunc(versions, func(v version) bool { return !v.Marker && !t.isReplicated(v) }); at >= 0 {
+		return fmt.Errorf("%w: version %s was written here; delete it", errHidden, versions[at].ID)
 	}
-	if !t.Purge && slices.ContainsFunc(versions, func(v version) bool { return !v.marker }) {
+	if !t.Purge && slices.ContainsFunc(versions, func(v version) bool { return !v.Marker }) {
 		target, err := t.Target.Bucket(ctx, t.name)
 		if err != nil {
 			return err
@@ -208,12 +206,12 @@ func (t *turn) removeAbove(ctx context.Context, versions []version) error {
 	for _, v := range slices.Backward(versions) { // so no deleted version becomes current for a moment
 		err := t.commitDelete(ctx, v, t.laneValue)
 		if errors.Is(err, client.ErrLocked) {
-			return fmt.Errorf("%w: version %s is locked; end its lock", errHidden, v.id)
+			return fmt.Errorf("%w: version %s is locked; end its lock", errHidden, v.ID)
 		}
 		if err != nil {
 			return err
 		}
-		if !v.isHiding() {
+		if !v.IsHiding() {
 			t.countDelete(v)
 		}
 	}

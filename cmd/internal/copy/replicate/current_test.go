@@ -53,7 +53,7 @@ func testKilledComparison(s *sites) {
 	s.must(err)
 	older := slices.DeleteFunc(batch.steps, func(st step) bool { return st.endsName })
 	s.must(b.runSteps(s.Context(), older))
-	s.check(s.target.Stat(s.Context(), s.bucket, withdrawn.Name, client.WithVersionID(older[1].id)))
+	s.check(s.target.Stat(s.Context(), s.bucket, withdrawn.Name, client.WithVersionID(older[1].ID)))
 	s.expect(s.target, "finished", "")
 	s.expect(s.target, "withdrawn", "")
 	s.deleteByID(s.source, withdrawn.Name, withdrawn.VersionID)
@@ -96,7 +96,7 @@ func testPassDuringImport(s *sites) {
 	for _, name := range imported {
 		s.expect(s.target, name, "")
 	}
-	s.expect(s.target, "overwritten", "1") // It was current when the pass began.
+	s.expect(s.target, "overwritten", "") // The listing does not show that "1" was current when the pass began.
 
 	s.deleteByID(s.source, withdrawn.Name, withdrawn.VersionID)
 	s.replicate(Config{})
@@ -104,6 +104,23 @@ func testPassDuringImport(s *sites) {
 		s.expect(s.target, name, want)
 	}
 	s.requireEqual()
+}
+
+// testPurgedDuringPass: the version that was current when the pass began is replaced and purged before the listing.
+func testPurgedDuringPass(s *sites) {
+	s.put(s.source, "a", "outdated")
+	purged := s.put(s.source, "a", "current at first")
+	b := s.planned()
+	s.put(s.source, "a", "newest")
+	s.deleteByID(s.source, "a", purged.VersionID)
+	for b.head.GetComparing() {
+		s.check(b.takeTurn(s.Context()))
+	}
+	if o, err := s.target.Stat(s.Context(), s.bucket, "a"); !errors.Is(err, client.ErrIncomplete) {
+		s.Fatalf("before the feed is read, the target has %+v, %v", o, err)
+	}
+	s.replicate(Config{})
+	s.expect(s.target, "a", "newest")
 }
 
 func testUndoneWithoutTrash(s *sites) {

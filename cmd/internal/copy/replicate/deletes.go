@@ -21,7 +21,7 @@ func (t *turn) isAtTarget(ctx context.Context, v version) (bool, error) {
 	if err := t.await(ctx); err != nil || t.absent {
 		return false, err
 	}
-	o, err := t.Target.Stat(ctx, t.name, t.step.name, client.WithVersionID(v.id))
+	o, err := t.Target.Stat(ctx, t.name, t.step.name, client.WithVersionID(v.ID), client.AcceptIncomplete())
 	marker, isMarker := errors.AsType[*client.DeleteMarkerError](err)
 	switch {
 	case isMarker:
@@ -31,11 +31,11 @@ func (t *turn) isAtTarget(ctx context.Context, v version) (bool, error) {
 	case err != nil:
 		return false, err
 	}
-	return v.modified.IsZero() || v.modified.Equal(o.Modified), nil
+	return v.Modified.IsZero() || v.Modified.Equal(o.Modified), nil
 }
 
 func (t *turn) countDelete(v version) {
-	deleted := plannedDelete{t.step.name, v.id}
+	deleted := plannedDelete{t.step.name, v.ID}
 	t.count(func(r *Result) {
 		if t.plannedDeletes[deleted] {
 			return

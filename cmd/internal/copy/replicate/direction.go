@@ -171,8 +171,8 @@ func (b *bucket) checkRejoin(ctx context.Context) error {
 // isRejoined reports whether the target's object version v had been replicated to the current source before the two
 // clusters swapped roles.
 func (b *bucket) isRejoined(v version) bool {
-	if b.sourceIsPartial && b.head.GetComparing() || b.origin.isCopyOf(b.Target) && pbversion.From(b.origin.head.GetComplete()).Less(v.first) {
+	if b.sourceIsPartial && b.head.GetComparing() || b.origin.isCopyOf(b.Target) && pbversion.From(b.origin.head.GetComplete()).Less(v.First) {
 		return false
 	}
-	return !pbversion.From(b.head.GetRejoined()).Less(v.first)
+	return !pbversion.From(b.head.GetRejoined()).Less(v.First)
 }

@@ -22,6 +22,8 @@
 //   - Nothing is skipped silently: a change is skipped only if the source says that its object version is gone, or if
 //     the reason is recorded in a replication cursor. Data that the key may not read at the source stops the bucket's
 //     replication, or is reported. A bucket that fails before it has a cursor is recorded too (missing.go).
+//   - No short listing: a new or empty bucket has a gap (carry.FirstCopy) until the feed has passed the end of its first
+//     comparison, or until it is promoted.
 //   - Direction: no bucket replicates from its own standby, and a failback deletes only versions that had been
 //     replicated to the current source (direction.go).
 //   - The source destroys nothing at the target: deletes by version id are replicated only with Purge, and all other

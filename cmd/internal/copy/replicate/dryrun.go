@@ -56,7 +56,7 @@ func (b *bucket) previewQuota(ctx context.Context) {
 
 // previewDelete returns ErrLocked if object lock would prevent deleting version v at the target.
 func (t *turn) previewDelete(ctx context.Context, v version) error {
-	o, err := t.Target.Stat(ctx, t.name, t.step.name, client.WithVersionID(v.id))
+	o, err := t.Target.Stat(ctx, t.name, t.step.name, client.WithVersionID(v.ID), client.AcceptIncomplete())
 	if errors.Is(err, client.ErrNotFound) { // An earlier step would bring it.
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -52,7 +53,14 @@ func (b *bucket) followBatch(ctx context.Context) (done bool, err error) {
 		r := head.Report
 		r.CurrentUnixMs, r.PendingChanges, r.PendingBytes = cmp.Or(lag.Since, asked).UnixMilli(), uint64(lag.Events), uint64(lag.Bytes)
 	})
-	done = !page.More || !b.isService() && !page.Cursor.Less(b.goal)
+	isAtGoal := !page.More || !page.Cursor.Less(b.goal)
+	if isAtGoal && !b.hasReachedGoal && !b.DryRun {
+		if _, err := carry.AnyReplication.End(ctx, b.Target, b.name); err != nil {
+			return false, err
+		}
+		b.hasReachedGoal = true
+	}
+	done = !page.More || !b.isService() && isAtGoal
 	finished := done && b.setPhase(protocol.PhaseDone, nil)
 	// Skip the checkpoint if there were no events, so that idle polling writes to neither cluster's Raft log. The
 	// periodic status report stores the feed position.
@@ -73,10 +81,10 @@ func (b *bucket) followBatch(ctx context.Context) (done bool, err error) {
 func (b *bucket) planEvent(e client.Event) (steps []step) {
 	add := func(kind stepKind, of *client.Event) {
 		v := version{
-			id: cmp.Or(of.VersionID, protocol.NullVersionID), first: of.First, modified: of.Modified, size: of.Size, digest: of.Digest, marker: of.DeleteMarker,
+			ID: cmp.Or(of.VersionID, protocol.NullVersionID), First: of.First, Modified: of.Modified, Size: of.Size, Digest: of.Digest, Marker: of.DeleteMarker,
 		}
-		if kind == stepDelete && v.id == protocol.NullVersionID {
-			v.modified = time.Time{} // The target may have an older null version, if this one was gone before it could be read.
+		if kind == stepDelete && v.ID == protocol.NullVersionID {
+			v.Modified = time.Time{} // The target may have an older null version, if this one was gone before it could be read.
 		}
 		steps = append(steps, step{kind: kind, name: e.Name, version: v})
 	}

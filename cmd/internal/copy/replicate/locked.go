@@ -44,10 +44,10 @@ type lockedPurges struct {
 
 // add schedules a retry of a blocked version delete, and reports whether this is the first time it was blocked.
 func (l *lockedPurges) add(name string, v version, wait sleep.Backoff) (isFirst bool) {
-	key := versionName{name, v.id}
+	key := versionName{name, v.ID}
 	before := l.waiting[key].refusals
 	// Without the version's modification time, a retry could delete a newer object that also has the version id "null".
-	if v.modified.IsZero() || before == 0 && len(l.waiting) >= maxLockedPurges {
+	if v.Modified.IsZero() || before == 0 && len(l.waiting) >= maxLockedPurges {
 		l.isPartial = true
 		return true
 	}
@@ -80,7 +80,7 @@ func (b *bucket) postponePurge(ctx context.Context, name string, v version) erro
 		isFirst = r.locked.add(name, v, sleep.Backoff{First: firstPurgePauses * b.Pause, Max: maxPurgeWait})
 	})
 	if isFirst {
-		b.log.Info("a version that the source has deleted stays, because it is locked", "name", name, "version_id", v.id)
+		b.log.Info("a version that the source has deleted stays, because it is locked", "name", name, "version_id", v.ID)
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (b *bucket) retryPurges(ctx context.Context) (done bool, err error) {
 	b.changeRemarks(func(r *remarks) {
 		for _, s := range steps {
 			// A purge that was blocked again has a later due time, and stays.
-			if key := (versionName{s.name, s.id}); r.locked.waiting[key].due.Before(now) {
+			if key := (versionName{s.name, s.ID}); r.locked.waiting[key].due.Before(now) {
 				delete(r.locked.waiting, key)
 			}
 		}
@@ -144,6 +144,6 @@ func (b *bucket) listDuePurges(now time.Time) (steps []step) {
 			steps = append(steps, step{kind: stepRetryPurge, name: key.name, version: p.version})
 		}
 	}
-	slices.SortFunc(steps, func(x, y step) int { return x.modified.Compare(y.modified) })
+	slices.SortFunc(steps, func(x, y step) int { return x.Modified.Compare(y.Modified) })
 	return steps[:min(len(steps), purgesPerBatch)]
 }

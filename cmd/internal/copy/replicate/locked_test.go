@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 )
@@ -68,7 +69,7 @@ func testLockedPurgeIsLeftToOtherRuns(s *sites) {
 	s.must(err)
 	b := newBucket(newReplicator(s.config(Config{Purge: true, Every: time.Hour})), s.bucket)
 	s.check(b.takeTurn(ctx))
-	s.must(b.runSteps(ctx, []step{{kind: stepDelete, name: "a", version: versionOf(o, false)}}))
+	s.must(b.runSteps(ctx, []step{{kind: stepDelete, name: "a", version: carry.VersionOf(o, false)}}))
 	if stored, err := readCursors(ctx, s.target, s.bucket); err != nil || stored.head.GetPurges() {
 		s.Fatalf("a crash before the end of the batch would lose the purge: %v", err)
 	}
@@ -83,10 +84,10 @@ func testLockedPurgeIsLeftToOtherRuns(s *sites) {
 
 func TestPurgesWithoutARetryAskForARestart(t *testing.T) {
 	var l, null lockedPurges
-	if null.add("a", version{id: "null"}, sleep.Backoff{}); len(null.waiting) > 0 || !strings.Contains(null.describe(), "restart") {
+	if null.add("a", version{ID: "null"}, sleep.Backoff{}); len(null.waiting) > 0 || !strings.Contains(null.describe(), "restart") {
 		t.Errorf("a version without a date: %+v", null)
 	}
-	dated := version{modified: time.Unix(1, 0)}
+	dated := version{Modified: time.Unix(1, 0)}
 	for i := range maxLockedPurges {
 		l.add(fmt.Sprint(i), dated, sleep.Backoff{})
 	}

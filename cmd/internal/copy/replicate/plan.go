@@ -21,6 +21,7 @@ import (
 // followed by the change feed) if one is needed.
 func (b *bucket) plan(ctx context.Context) error {
 	b.rejoin = b.Rejoin
+	b.hasReachedGoal = false
 	if err := b.loadCursors(ctx); err != nil {
 		return err
 	}
@@ -261,8 +262,8 @@ func (b *bucket) checkHistory(current client.Version) error {
 	return nil
 }
 
-// prepareTarget makes sure that the bucket is explicitly created at the target, and enables its trash when replication
-// begins.
+// prepareTarget makes sure that the bucket is explicitly created at the target. When replication begins, it enables the
+// trash, and begins the first copy of a bucket that has no objects.
 func (b *bucket) prepareTarget(ctx context.Context) error {
 	target, err := b.Target.Bucket(ctx, b.name)
 	if b.absent = target.State == client.BucketAbsent; err != nil || b.DryRun {
@@ -271,6 +272,11 @@ func (b *bucket) prepareTarget(ctx context.Context) error {
 	var change client.BucketChange
 	if (b.head == nil || b.head.GetPromoted()) && target.TrashKeep == 0 && b.Trash > 0 {
 		change.TrashKeep = &b.Trash
+	}
+	if b.head == nil {
+		if err := b.beginIfEmpty(ctx, &change); err != nil {
+			return err
+		}
 	}
 	if b.absent {
 		b.absent = false
@@ -285,6 +291,13 @@ func (b *bucket) prepareTarget(ctx context.Context) error {
 		_, err = b.Target.SetBucket(ctx, b.name, change)
 	}
 	return err
+}
+
+func (b *bucket) beginIfEmpty(ctx context.Context, change *client.BucketChange) error {
+	for _, err := range b.Target.ListVersions(ctx, b.name, client.WithPageSize(1), client.AcceptIncomplete()) {
+		return err
+	}
+	return carry.AnyReplication.Begin(ctx, b.Target, change)
 }
 
 // createTarget creates the bucket with the owner and the limits of its source. It distinguishes a bucket that another

@@ -110,6 +110,11 @@ func (p Promoter) promoteBucket(ctx context.Context, bucket string) (Promotion, 
 	if err != nil {
 		return Promotion{}, err
 	}
+	if !p.DryRun { // Promotion.Incomplete reports a first copy that ends here.
+		if _, err := carry.AnyReplication.End(ctx, p.Target, bucket); err != nil {
+			return Promotion{}, err
+		}
+	}
 	target, err := readSide(ctx, p.Target, bucket)
 	switch {
 	case err != nil:

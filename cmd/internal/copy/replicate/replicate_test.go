@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/twins"
 	"github.com/ashlar/ashlar/integration/wait"
@@ -63,6 +64,7 @@ func TestReplicate(t *testing.T) {
 	s.with("killed comparison", versioned, testKilledComparison)
 	s.with("import at the source", versioned, testImportAtSource)
 	s.with("pass during an import", versioned, testPassDuringImport)
+	s.with("purged during a pass", versioned, testPurgedDuringPass)
 	s.with("senders", versioned, testSendersStayAtTheSource)
 	s.with("undone uploads", versioned, testUndoneUploads)
 	s.with("undone without a trash", versioned, testUndoneWithoutTrash)
@@ -462,8 +464,8 @@ func testStaleRun(s *sites) {
 			s.must(s.source.Delete(s.Context(), s.bucket, "a"))
 			meanwhile()
 		})
-		late := &turn{bucket: stale, lane: &stale.lanes[laneOf("a")], step: step{kind: stepBring, name: "a", version: versionOf(o, false), endsEvent: o.Version}}
-		late.step.modified = time.Now()
+		late := &turn{bucket: stale, lane: &stale.lanes[laneOf("a")], step: step{kind: stepBring, name: "a", version: carry.VersionOf(o, false), endsEvent: o.Version}}
+		late.step.Modified = time.Now()
 		if err := late.run(s.Context()); !errors.Is(err, client.ErrChanged) {
 			s.Errorf("case %d: %v", i, err)
 		}

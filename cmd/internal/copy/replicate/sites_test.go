@@ -144,7 +144,7 @@ func (s *sites) put(c *client.Client, name, content string, opts ...client.Optio
 	return o
 }
 
-// expect checks the current object; "" means that there is none.
+// expect checks the current object; "" means that there is none, or none yet during the first copy.
 func (s *sites) expect(c *client.Client, name, want string) {
 	s.Helper()
 	var got []byte
@@ -153,7 +153,9 @@ func (s *sites) expect(c *client.Client, name, want string) {
 		defer r.Close()
 		got, err = io.ReadAll(r)
 	}
-	if string(got) != want || err != nil && !errors.Is(err, client.ErrNotFound) {
+	isAwaited := errors.Is(err, client.ErrIncomplete) && s.status(c).Current.IsZero()
+	isMissing := errors.Is(err, client.ErrNotFound) || isAwaited
+	if string(got) != want || err != nil && !isMissing {
 		s.Fatalf("%s is %.40q, not %.40q: %v", name, got, want, err)
 	}
 }

@@ -85,7 +85,7 @@ func (b *bucket) runSteps(ctx context.Context, steps []step) error {
 	for _, s := range steps {
 		weight := int64(1)
 		if s.kind == stepBring {
-			weight = max(1, min(s.size/windowBytes, b.window/4))
+			weight = max(1, min(s.Size/windowBytes, b.window/4))
 		}
 		if window.Acquire(ctx, weight) != nil {
 			break
@@ -143,7 +143,7 @@ func (t *turn) run(ctx context.Context) error {
 	}
 	next := t.nextValue()
 	if err != nil {
-		t.log.Warn("a change is left out", "name", t.step.name, "version_id", t.step.id, "err", err)
+		t.log.Warn("a change is left out", "name", t.step.name, "version_id", t.step.ID, "err", err)
 		if next.LeftOut, next.Why = t.step.name, reasonOf(err); errors.Is(err, client.ErrConflict) {
 			next.Conflicts++
 		} else {
@@ -168,7 +168,7 @@ func (t *turn) run(ctx context.Context) error {
 // noteHidden makes the next cursor update record that part of the object version was unreadable at the source.
 func (t *turn) noteHidden(what, advice string) {
 	t.hidden = fmt.Errorf("the source does not let this key read its %s; give the key the grant replicate, or %s", what, advice)
-	t.log.Warn("a version is incomplete", "name", t.step.name, "version_id", t.step.id, "err", t.hidden)
+	t.log.Warn("a version is incomplete", "name", t.step.name, "version_id", t.step.ID, "err", t.hidden)
 }
 
 // isLeftOut reports whether an error is permanent and affects only one change, which is then skipped.

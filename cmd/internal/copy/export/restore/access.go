@@ -19,7 +19,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// Each version is current until the next one is imported, so an open bucket would serve deleted and outdated objects.
+// Until a bucket has all its versions and settings, its clients could write past its quota or its default retention, or get in the
+// import's way. Under another name, the policies of keys may not protect it at all.
 // Three settings close a bucket, and one log entry replaces all three:
 //
 //   - A policy denies everything to anonymous clients and to all keys but those of operators.
@@ -51,7 +52,7 @@ func (b *bucket) prepare(ctx context.Context) error {
 	b.wasEmpty = !usage.Counting && usage.Current.Objects+usage.Noncurrent.Objects+usage.DeleteMarkers == 0
 	if other, found := closedBy(b.here); found {
 		if other != b.describeImport() && !b.wasEmpty && !b.AcceptWiderAccess {
-			return protocol.Errorf(protocol.Conflict, "the bucket is closed for another import (%s), whose outdated versions may still be current; "+
+			return protocol.Errorf(protocol.Conflict, "the bucket is closed for another import (%s), whose objects it still lacks; "+
 				"finish that one with --at, delete the bucket, or import with --accept-wider-access", other)
 		}
 		return b.close(ctx)
@@ -224,7 +225,11 @@ func (b *bucket) close(ctx context.Context) error {
 
 // create gives the bucket its exported owner, for whom the trash of a deleted bucket reserves the name.
 func (b *bucket) create(ctx context.Context, policy client.Setting) error {
-	created, err := b.Client.CreateBucket(ctx, b.name, client.BucketChange{Owner: &b.source.Owner, Settings: &client.Settings{policy}})
+	change := client.BucketChange{Owner: &b.source.Owner, Settings: &client.Settings{policy}}
+	if err := b.firstCopy().Begin(ctx, b.Client, &change); err != nil {
+		return err
+	}
+	created, err := b.Client.CreateBucket(ctx, b.name, change)
 	b.here.Created, b.here.Version = created.Created, created.Version
 	return err
 }

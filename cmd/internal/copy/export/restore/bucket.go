@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/internal/copy/export"
 	"github.com/ashlar/ashlar/internal/text"
@@ -40,7 +41,7 @@ type bucket struct {
 }
 
 func (b *bucket) run(ctx context.Context) error {
-	for _, step := range []func(context.Context) error{b.readSource, b.prepare, b.beginRecord, b.copyVersions} {
+	for _, step := range []func(context.Context) error{b.readSource, b.prepare, b.beginFirstCopy, b.beginRecord, b.copyVersions} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -51,7 +52,11 @@ func (b *bucket) run(ctx context.Context) error {
 	case b.isClosed && b.progress.Problems > 0 && !b.SkipFailed:
 		return protocol.Errorf(protocol.Conflict, "the bucket is incomplete, so only operators have access; "+
 			"repeat the command with intact files, or with --ignore-failed to go on without these versions")
-	case b.isClosed && b.isRenamed() && !b.AcceptWiderAccess:
+	}
+	if _, err := b.firstCopy().End(ctx, b.Client, b.name); err != nil {
+		return err
+	}
+	if b.isClosed && b.isRenamed() && !b.AcceptWiderAccess {
 		b.warn(export.Entry{}, "only operators have access, because policies about bucket %s do not protect this name; "+
 			"repeat the command with --accept-wider-access to give the bucket its owner and settings", b.exported.Name)
 		return nil
@@ -60,6 +65,17 @@ func (b *bucket) run(ctx context.Context) error {
 		return err
 	}
 	return b.open(ctx)
+}
+
+func (b *bucket) firstCopy() carry.FirstCopy { return carry.FirstImport(b.exported.Name, b.prefixes) }
+
+// beginFirstCopy is for a bucket that exists, and that the import has to itself. A new one has begun with its creation.
+func (b *bucket) beginFirstCopy(ctx context.Context) error {
+	isFirst := b.isClosed || b.wasEmpty && b.exported.Versions > 0
+	if !isFirst || b.DryRun || b.here.State == client.BucketAbsent {
+		return nil
+	}
+	return b.firstCopy().BeginIn(ctx, b.Client, b.name)
 }
 
 func (b *bucket) isRenamed() bool { return b.name != b.exported.Name }

@@ -7,8 +7,9 @@
 //
 //   - Verified first: a version is committed only after its catalog line and its content have passed their checksums.
 //   - No wider access: a new or empty bucket is closed to all but operators until it is complete (access.go). A bucket
-//     in use must have the export's access settings, unless Config.AcceptWiderAccess is set. It gets noncurrent
-//     versions behind provisional delete markers.
+//     in use must have the export's access settings, unless Config.AcceptWiderAccess is set.
+//   - No wrong answer: noncurrent versions arrive behind provisional delete markers, and a new or empty bucket has a gap
+//     (carry.FirstCopy) until all have arrived.
 //   - Nothing is destroyed: without Config.Overwrite, no version that the export lacks is replaced or hidden. Each commit
 //     is conditional on the newest version of its name, so this also holds against concurrent writers.
 //   - Settings last: lifecycle rules, quotas and notifications follow the versions, and identities follow the buckets.

@@ -21,15 +21,16 @@ type history struct {
 	queue  <-chan *export.Entry
 	// newest is the version that was the newest in the cluster at the start, or nil.
 	newest *client.VersionEntry
-	// hidden is the version below newest, if newest is a provisional delete marker.
+	// hidden is the version below newest, if newest is a delete marker that a copy has placed.
 	hidden *client.VersionEntry
 	// after is the log version of the newest one now, and the precondition of the next commit.
 	after client.Version
 	// continues means that the cluster has no version, or that its newest one precedes the remaining ones in the export.
 	continues bool
-	// isOutdated means that the current object in the cluster is a noncurrent version of the export.
+	// isOutdated means that the current object in the cluster is a noncurrent version of the export, as release 0.10 left it
+	// in a closed bucket.
 	isOutdated bool
-	// isHidden means that the newest version now is a provisional delete marker, which the next commit replaces.
+	// isHidden means that the newest version now is such a marker.
 	isHidden              bool
 	hasWritten, isStopped bool
 }
@@ -46,10 +47,11 @@ func (h *history) restore(ctx context.Context) error {
 			return err
 		}
 	}
-	if !h.isOutdated || !h.SkipFailed || !h.isClosed && !h.hasWritten || ctx.Err() != nil {
+	if !h.isOutdated || !h.SkipFailed || !h.isClosed || ctx.Err() != nil {
 		return nil
 	}
-	marker := asNewVersion(export.Entry{Name: h.object, DeleteMarker: true, Latest: true})
+	made := carry.NewHidingMarker()
+	marker := export.Entry{Name: h.object, VersionID: made.VersionID, Modified: made.Modified, DeleteMarker: true, Latest: true}
 	h.warn(marker, "this new delete marker keeps an older version from taking the place of the lost one")
 	return h.write(ctx, marker)
 }
@@ -61,14 +63,14 @@ func (h *history) findNewest(ctx context.Context) error {
 	v, hidden, err := h.readNewest(ctx)
 	if v != nil {
 		h.newest, h.hidden, h.after = v, hidden, cmp.Or(v.First, v.Version)
-		h.isHidden = isProvisional(v.DeleteMarker, v.VersionID)
+		h.isHidden = describeOwn(v).IsHiding()
 		h.continues = h.isHidden && hidden == nil
 	}
 	return err
 }
 
-// readNewest returns the newest version in the cluster, or nil. If that is a provisional delete marker, hidden is the version
-// below it, or nil.
+// readNewest returns the newest version in the cluster, or nil. If that is a delete marker that a copy has placed, hidden is
+// the version below it, or nil.
 func (h *history) readNewest(ctx context.Context) (newest, hidden *client.VersionEntry, err error) {
 	for v, err := range h.Client.ListVersions(ctx, h.name, client.WithPrefix(h.object), client.WithPageSize(2), client.AcceptIncomplete()) {
 		switch {
@@ -78,7 +80,7 @@ func (h *history) readNewest(ctx context.Context) (newest, hidden *client.Versio
 			return newest, nil, nil
 		case newest != nil:
 			return newest, &v, nil
-		case !isProvisional(v.DeleteMarker, v.VersionID):
+		case !describeOwn(&v).IsHiding():
 			return &v, nil, nil
 		}
 		newest = &v
@@ -86,13 +88,11 @@ func (h *history) readNewest(ctx context.Context) (newest, hidden *client.Versio
 	return newest, nil, nil
 }
 
-func isProvisional(isMarker bool, id string) bool { return isMarker && protocol.IsProvisionalID(id) }
-
 // isRedundant reports whether e is a provisional delete marker of the exported cluster that needs no commit: the next
 // version would replace it, or the cluster has placed its own.
 func (h *history) isRedundant(e export.Entry) bool {
 	hasOwn := h.isHidden && (h.continues || h.hasWritten)
-	return isProvisional(e.DeleteMarker, e.VersionID) && (!e.Latest || hasOwn)
+	return describeExported(e).IsProvisional() && (!e.Latest || hasOwn)
 }
 
 // noteOutcome reports the failure of a version. It returns the errors that end the import of the bucket.
@@ -135,7 +135,7 @@ func (h *history) find(ctx context.Context, e export.Entry) (*client.VersionEntr
 	if h.newest == nil {
 		return nil, nil
 	}
-	o, err := h.Client.Stat(ctx, h.name, e.Name, client.WithVersionID(e.VersionID))
+	o, err := h.Client.Stat(ctx, h.name, e.Name, client.WithVersionID(e.VersionID), client.AcceptIncomplete())
 	marker, isMarker := errors.AsType[*client.DeleteMarkerError](err)
 	switch {
 	case isMarker:
@@ -158,7 +158,10 @@ func (h *history) completeVersion(ctx context.Context, e export.Entry, here clie
 		h.continues = true
 	}
 	if !e.DeleteMarker {
-		if err := cmp.Or(h.storePartTable(ctx, e), h.restoreAttributes(ctx, e, here)); err != nil {
+		if err := h.storePartTable(ctx, e); err != nil {
+			return err
+		}
+		if err := h.restoreAttributes(ctx, e, here); err != nil {
 			return err
 		}
 	}
@@ -178,14 +181,20 @@ func asNewVersion(e export.Entry) export.Entry {
 	return e
 }
 
-// isSameVersion also compares date and content, because the id "null" is reused, and two clusters may assign one id.
 func isSameVersion(v *client.VersionEntry, e export.Entry) bool {
-	return v != nil && cmp.Or(v.VersionID, protocol.NullVersionID) == e.VersionID && v.Modified.Equal(e.Modified) && hasSameContent(v, e)
+	return v != nil && describeOwn(v).Same(describeExported(e))
 }
 
 func hasSameContent(v *client.VersionEntry, e export.Entry) bool {
-	if v.DeleteMarker || e.DeleteMarker {
-		return v.DeleteMarker == e.DeleteMarker
-	}
-	return carry.Content.Same(v.Object, e.Object()) && protocol.ETag(v.UserMetadata[protocol.ETagKey], v.Digest, cmp.Or(v.First, v.Version)) == e.ETag
+	return describeOwn(v).SameContent(describeExported(e))
+}
+
+func describeOwn(v *client.VersionEntry) carry.Version {
+	own := carry.VersionOf(v.Object, v.DeleteMarker)
+	own.ETag = protocol.ETag(v.UserMetadata[protocol.ETagKey], v.Digest, own.First)
+	return own
+}
+
+func describeExported(e export.Entry) carry.Version {
+	return carry.Version{ID: e.VersionID, Modified: e.Modified, Size: e.Size, Digest: e.Digest, ETag: e.ETag, Marker: e.DeleteMarker}
 }

@@ -30,10 +30,10 @@ func testCoveredProvisionalMarker(b *bed) {
 // The first import goes into a closed bucket, and the later ones into an open one.
 func testExportOfUnfinishedImport(b *bed) {
 	b.create(client.BucketChange{Versioning: client.VersioningEnabled})
-	for i, id := range []string{"1", "2"} {
+	for _, id := range []string{"1", "2"} {
 		b.putHidden("a", id)
 		b.export()
-		b.expectImport(Config{}, int64(2-i))
+		b.expectImport(Config{}, 1)
 		b.expectImport(Config{}, 0)
 		b.expectContent("a", "")
 	}

@@ -149,10 +149,11 @@ func testDamagedFiles(b *bed) {
 	b.must(nil, os.Remove(filepath.Join(b.folder, b.bucket, "missing")))
 	b.expectDamage("damaged/flipped", "damaged/missing")
 	b.expectImport(Config{Keys: true}, 2, "is damaged", "is missing", "only operators", "no key")
-	if b.expectContent("flipped", ""); b.may("", "s3:GetObject", "missing") {
+	b.expectGap("ashlar import --forget")
+	if b.may("", "s3:GetObject", "missing") {
 		b.Error("an outdated version is public")
 	}
-	b.expectImport(Config{SkipFailed: true}, 1, "is damaged", "is missing")
+	b.expectImport(Config{SkipFailed: true}, 0, "is damaged", "is missing")
 	b.expectContent("missing", "")
 	if b.expectContent("sse-c", "ciphertext"); !b.may("", "s3:GetObject", "sse-c") {
 		b.Error("the bucket is still closed")

@@ -21,7 +21,7 @@ import (
 func (h *history) write(ctx context.Context, e export.Entry) error {
 	var stored client.Version
 	isNoncurrent := !e.Latest && !e.DeleteMarker
-	m := client.Import{VersionID: e.VersionID, Modified: e.Modified, After: &h.after, Noncurrent: isNoncurrent && !h.isClosed}
+	m := client.Import{VersionID: e.VersionID, Modified: e.Modified, After: &h.after, Noncurrent: isNoncurrent}
 	err := outage.ForCluster(h.Client).DoWrite(ctx, func() (err error) {
 		switch {
 		case h.DryRun && (e.DeleteMarker || e.Unreadable == ""):
@@ -45,7 +45,7 @@ func (h *history) write(ctx context.Context, e export.Entry) error {
 	}
 	h.previewReplacement(e)
 	h.after, h.hasWritten = stored, true
-	h.isHidden, h.isOutdated = m.Noncurrent, isNoncurrent && !m.Noncurrent
+	h.isHidden, h.isOutdated = isNoncurrent, false
 	h.count(func(p *s3.ImportProgress) { p.Copied++ })
 	if h.DryRun {
 		h.count(func(p *s3.ImportProgress) { p.Bytes += e.Size })
