@@ -55,7 +55,8 @@ func ImportCommand(a *app.App) *cobra.Command {
 			"--source-key names a file with the source's key, in any form that `ashlar key import` reads. With\n" +
 			"--from-env, the key is in AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN.\n\n" +
 			"A bucket records where it was imported from, and what was left out. `ashlar import --forget BUCKET` clears\n" +
-			"that record and the warnings of `ashlar doctor`. It deletes no object.\n\n" +
+			"that record and the warnings of `ashlar doctor`. It deletes no object. A new bucket cannot be listed until\n" +
+			"its first import has ended, or --forget has given that up.\n\n" +
 			"EXPORT is the folder, or the URL with a bucket, that `ashlar export` has written. import then restores\n" +
 			"owners, ACLs and all settings too. A new bucket admits only operators until it is complete. In a bucket\n" +
 			"that is in use, import replaces and hides nothing without --overwrite.\n\n" +
