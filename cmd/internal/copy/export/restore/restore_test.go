@@ -427,7 +427,7 @@ func testKilledAfterCreation(b *bed) {
 }
 
 func testAmbiguousName(b *bed) {
-	for _, name := range []string{"1", "10", "100", "20"} {
+	for _, name := range []string{"1", "10", "100", "20", "3", "3/a", "30", "31"} {
 		b.put(b.from, name, "exported")
 		b.put(b.to, name, "newer")
 	}
@@ -441,11 +441,10 @@ func testAmbiguousName(b *bed) {
 		}
 		return cfg
 	}
-	for _, name := range []string{"1", "2"} {
-		if _, _, err := b.try(b.Context(), choose("", name)); err == nil || !strings.Contains(err.Error(), "--match exact") {
-			b.Fatalf("%s is ambiguous: %v", name, err)
-		}
-	}
+	b.expectImport(choose("", "2"), 0, "run 1 has no")
+	b.expectImport(choose("", "3", "3/a"), 2)
+	b.expectContent("30", "newer")
+	b.expectImport(choose("", "3", "3*"), 2)
 	b.expectImport(choose(MatchExact, "2"), 0, "has no object")
 	b.expectImport(choose(MatchExact, "1", "100"), 2)
 	b.expectContent("10", "newer")
