@@ -24,7 +24,6 @@ import (
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/tier"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -76,24 +75,23 @@ func TestAnyThreeNodes(t *testing.T) {
 	b.runCommand("verify", "--read")
 
 	b.giveUp(b.destroyAny(2)...)
-	b.awaitRefusedStop(stripes)
 	gone = b.destroyAny(1)
 	checkAllReads()
 	b.giveUp(gone...)
+	b.awaitRefusedStop(stripes)
 	b.checkNothingRemains(codedBucket)
 }
 
-// awaitRefusedStop waits until a node may not stop, because it has a piece of each of these weak stripes.
+// awaitRefusedStop waits until a node may not stop, because it has a piece of each of these stripes, which can spare none.
 func (b *codedBed) awaitRefusedStop(stripes uint64) {
 	b.t.Helper()
 	id := b.nodeID(b.c.Block[0])
-	wait.Within(b.t, b.ctx, "may-stop to name the stripes", func() bool {
+	wait.Within(b.t, b.ctx, "may-stop to name the bucket", func() bool {
 		answer, err := b.MayStop(b.ctx, id, 0)
 		if answer.GetMayStop() {
 			b.t.Fatalf("node %d may stop", id)
 		}
-		return err == nil && strings.Contains(answer.GetWhy(), fmt.Sprint(stripes, " stripes")) &&
-			answer.GetCriticalBlocks() == stripes && uint64(len(answer.GetCritical())) == stripes*protocol.HashSize
+		return err == nil && answer.GetAlwaysNeeded() && strings.Contains(answer.GetWhy(), codedBucket) && answer.GetCriticalBlocks() == stripes
 	})
 }
 

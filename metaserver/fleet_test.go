@@ -1,7 +1,6 @@
 package metaserver_test
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -40,8 +39,8 @@ func TestFleetVerbs(t *testing.T) {
 	testRemoveIsAsked(t, g)
 	var stop pb.NodeStopAnswer
 	g.mustCall(protocol.PathNodeStop, &pb.NodeStopRequest{Node: 2, Limit: 3}, &stop)
-	if stop.MayStop || stop.CriticalBlocks != 5 || len(stop.Critical) != 3*protocol.HashSize || !bytes.Contains(b.Hashes, stop.Critical[:protocol.HashSize]) {
-		t.Errorf("with blocks of two copies, node 2 may stop: %v", &stop)
+	if stop.AlwaysNeeded || stop.CriticalBlocks != 0 || len(stop.Critical) != 0 {
+		t.Errorf("blocks with two copies speak against a stop of node 2: %v", &stop)
 	}
 
 	g.mustCall(protocol.PathNodeRemove, &pb.NodeRemoveRequest{Node: 4}, &pb.NodeRemoveAnswer{})

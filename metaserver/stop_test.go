@@ -1,6 +1,7 @@
 package metaserver_test
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"sync"
@@ -21,16 +22,16 @@ func (g *group) askToStop(q *pb.NodeStopRequest) *pb.NodeStopAnswer {
 	return ans
 }
 
-// Each block gets its third copy only after the next one was committed, so the log always has a critical block.
+// Each block gets its second copy only after the next one was committed, so the log always has a block with one copy.
 func TestCopiesInFlightAllowAStop(t *testing.T) {
 	tier.Need(t, tier.CI)
 	t.Parallel()
-	g := startGroup(t, 1, nil)
+	g := startGroup(t, 1, func(cfg *metaserver.Config) { cfg.Redundancy, cfg.Quorum = 3, 1 })
 	nodes := []*node{g.registerNode(), g.registerNode(), g.registerNode()}
 	s := g.openSession()
 	var lacking *pb.Blocks
 	write := func() {
-		b, claims := g.makeBlocks(1, nodes[0], nodes[1])
+		b, claims := g.makeBlocks(1, nodes[0])
 		g.mustCall(protocol.PathCommit, s.blocksCommit(protocol.Hash(b.Hashes).String(), b, claims), &pb.CommitAnswer{})
 		if lacking != nil {
 			g.mustCall(protocol.PathClaims, &pb.ClaimsRequest{Blocks: lacking, Claims: g.makeClaims(1, nodes[2])}, &pb.ClaimsAnswer{})
@@ -55,12 +56,38 @@ func TestCopiesInFlightAllowAStop(t *testing.T) {
 	wait.Until(t, "the answers", func() bool { write(); return isDone.Load() })
 	asking.Wait()
 
-	// The last block never gets its third copy. It is no reason against the node that lacks it.
-	if ans := g.askToStop(&pb.NodeStopRequest{Node: 1}); ans.MayStop || ans.AlwaysNeeded || ans.CriticalBlocks != 1 {
+	// The last block never gets its second copy. It is no reason against the node that lacks it.
+	if ans := g.askToStop(&pb.NodeStopRequest{Node: 1}); ans.MayStop || ans.AlwaysNeeded || !bytes.Equal(ans.Critical, lacking.Hashes) {
 		t.Errorf("with a copy that does not arrive: %v", ans)
 	}
 	if ans := g.askToStop(&pb.NodeStopRequest{Node: 3}); !ans.MayStop {
 		t.Errorf("the node without that copy: %v", ans)
+	}
+}
+
+func TestOnlyABucketWithOneCopyForbidsAStop(t *testing.T) {
+	tier.Need(t, tier.CI)
+	t.Parallel()
+	for _, copies := range []uint32{1, 2} {
+		g := startGroup(t, 1, nil)
+		nodes := []*node{g.registerNode(), g.registerNode(), g.registerNode()}
+		b, claims := g.makeBlocks(2, nodes[:copies]...)
+		commit := g.openSession().blocksCommit("object", b, claims)
+		set := &pb.BucketSetRequest{Bucket: commit.Bucket, Redundancy: &copies, AcceptLessRedundancy: true}
+		g.mustCall(protocol.PathBucketSet, set, &pb.BucketSetAnswer{})
+		g.mustCall(protocol.PathCommit, commit, &pb.CommitAnswer{})
+		var ans *pb.NodeStopAnswer
+		wait.Until(t, "the end of a script's loop", func() bool {
+			ans = g.askToStop(&pb.NodeStopRequest{Node: 1})
+			return ans.MayStop || ans.AlwaysNeeded
+		})
+		namesBucket := strings.HasSuffix(ans.Why, "bucket "+commit.Bucket)
+		if ans.MayStop != (copies == 2) || namesBucket == ans.MayStop || len(ans.Critical) > 0 {
+			t.Errorf("with %d copies: %v", copies, ans)
+		}
+		if ans := g.askToStop(&pb.NodeStopRequest{Nodes: []uint32{1}}); strings.HasSuffix(ans.Why, commit.Bucket) {
+			t.Errorf("a server learns the name of a bucket: %v", ans)
+		}
 	}
 }
 

@@ -58,9 +58,9 @@ func (s *Site) AskToStop(st Status, h *Host) error {
 }
 
 func (s *Site) askOperatorsWay(args ...string) error {
-	const refused = 4
+	const notYet, never = 4, 13
 	_, err := s.findInformant().Ask(args...)
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == refused {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && (exit.ExitCode() == notYet || exit.ExitCode() == never) {
 		return fmt.Errorf("%w: %w", errMayNotStop, err)
 	}
 	return err

@@ -34,13 +34,25 @@ func (a *API) judgeStop(ctx context.Context, nodes []uint32, members []string) (
 		return verdict, nil
 	}
 	haveArrived, err := a.awaitLastCopies(ctx, &a.copiesForStop, facts.Stop.Nodes, stopCopiesTimeout)
-	if !haveArrived {
+	if err != nil {
 		return verdict, err
+	}
+	if !haveArrived {
+		facts.RepairLacksSpace, err = a.lacksSpaceForRepair(ctx)
+		return stopping.Decide(facts), err
 	}
 	// Another server may have failed meanwhile.
 	facts, err = a.readStopFacts(ctx, nodes, members)
 	facts.HaveArrived = true
 	return stopping.Decide(facts), err
+}
+
+func (a *API) lacksSpaceForRepair(ctx context.Context) (bool, error) {
+	nodes, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, false, state.NodeInfos)
+	if err == nil {
+		err = a.cfg.Work.DescribeNodes(ctx, nodes)
+	}
+	return slices.ContainsFunc(nodes, func(n *pb.NodeInfo) bool { return n.GetClassesWithoutSpace()&stopping.RepairClasses != 0 }), err
 }
 
 // awaitLastCopies reports whether the blocks that cannot spare these nodes now get another copy within timeout.
@@ -63,6 +75,8 @@ func (a *API) readStopFacts(ctx context.Context, nodes []uint32, members []strin
 		if err != nil {
 			return f, err
 		}
+		// Package stopping counts the weakest blocks, so it needs no assumption about those outside the sample.
+		hardware.FewestCopies = 0
 		// This list has the order of hardware.Metaservers.
 		known, err := state.Status(r)
 		if err != nil {

@@ -13,7 +13,7 @@ func TestAStopWaitsForShardsThatCanBeRebuilt(t *testing.T) {
 	b := newWriteTimeBed(t, 8, fourTwo)
 	_, descriptor := b.bear("a")
 	pieces := b.stripe(descriptor.Stripe).Pieces
-	for lost, want := range []struct{ isAllowed, waits bool }{{isAllowed: true}, {waits: true}, {waits: true}, {}} {
+	for lost, want := range []struct{ isAllowed, waits bool }{{isAllowed: true}, {isAllowed: true}, {waits: true}, {}} {
 		f := stopping.Facts{Stop: survival.Stop{Nodes: []uint32{pieces[5].Node}}, Cluster: b.cluster()}
 		rows, err := state.Nodes(b.table)
 		b.require(err)

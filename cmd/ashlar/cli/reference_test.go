@@ -178,6 +178,7 @@ func TestExitCodeReferenceIsFresh(t *testing.T) {
 		{app.ExitPartial, "only some of many files or objects were processed; each failure was printed"},
 		{app.ExitUnhealthy, "`ashlar doctor` found something wrong with the cluster"},
 		{app.ExitRemoved, "the cluster has removed a metaserver or blockserver that systemd runs; its unit does not restart it"},
+		{app.ExitAlwaysNeeded, "`ashlar node may-stop` says no, and waiting does not change that"},
 		{app.ExitCanceled, "the command was stopped by a signal"},
 	} {
 		fmt.Fprintf(&b, "| %d | %s | %s |\n", row.code, row.text, strings.Join(kinds[row.code], ", "))

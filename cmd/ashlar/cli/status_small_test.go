@@ -39,7 +39,7 @@ func startPair(t *testing.T, cfg metaserver.Config) (run func(args ...string) (i
 func TestSmallIsNotWrong(t *testing.T) {
 	t.Parallel()
 	run, file := startPair(t, metaserver.Config{Redundancy: 1})
-	if code, stdout, _ := run("node", "may-stop", "1"); code == 0 || !strings.Contains(stdout, "too few blockservers are left") {
+	if code, stdout, _ := run("node", "may-stop", "1"); code != app.ExitAlwaysNeeded || !strings.Contains(stdout, "too few blockservers are left") {
 		t.Errorf("may-stop: exit %d, %s", code, stdout)
 	}
 	if code, _, stderr := run("put", file, "docs/file"); code != 0 {

@@ -39,6 +39,8 @@ const (
 	ExitUnhealthy = 11
 	// ExitRemoved replaces ExitRefused under systemd if the cluster has removed the server, which no restart changes.
 	ExitRemoved = 12
+	// ExitAlwaysNeeded: a node may not stop, and waiting does not change that.
+	ExitAlwaysNeeded = 13
 	// ExitCanceled: stopped by a signal (128 + SIGINT).
 	ExitCanceled = 130
 )
@@ -67,6 +69,9 @@ type Unhealthy struct {
 func (u *Unhealthy) Error() string {
 	return fmt.Sprintf("something is wrong: %d critical, %s", u.Critical, text.Count(u.Warnings, "warning"))
 }
+
+// ErrAlwaysNeeded is part of the refusal of a stop that a script must not repeat.
+var ErrAlwaysNeeded = errors.New("waiting does not change that")
 
 // exits maps each kind of error to its exit code; other kinds are ExitFailed.
 var exits = map[protocol.Kind]int{
@@ -132,6 +137,8 @@ func ExitCode(err error) int {
 		return ExitPartial
 	case errors.As(err, &unhealthy):
 		return ExitUnhealthy
+	case errors.Is(err, ErrAlwaysNeeded):
+		return ExitAlwaysNeeded
 	case errors.As(err, &kinded):
 		if code, ok := exits[kinded.Kind]; ok {
 			return code

@@ -119,11 +119,16 @@ type Stop struct {
 	Why            string   `json:"why,omitempty"`
 	CriticalBlocks uint64   `json:"critical_blocks"`
 	Critical       []string `json:"critical"`
+	// AlwaysNeeded means that waiting does not change a no.
+	AlwaysNeeded bool `json:"always_needed,omitempty"`
 }
 
 // StopOf converts a response about node from the wire format.
 func StopOf(node uint32, a *pb.NodeStopAnswer) Stop {
-	s := Stop{Node: node, MayStop: a.GetMayStop(), Why: a.GetWhy(), CriticalBlocks: a.GetCriticalBlocks(), Critical: []string{}}
+	s := Stop{
+		Node: node, MayStop: a.GetMayStop(), Why: a.GetWhy(), AlwaysNeeded: a.GetAlwaysNeeded(),
+		CriticalBlocks: a.GetCriticalBlocks(), Critical: []string{},
+	}
 	for packed := a.GetCritical(); len(packed) >= protocol.HashSize; packed = packed[protocol.HashSize:] {
 		s.Critical = append(s.Critical, hex.EncodeToString(packed[:protocol.HashSize]))
 	}

@@ -7,6 +7,8 @@
 //     other, whoever leads.
 //   - Load is no obstacle: while clients write, some new blocks always lack their last copy. They count only if that copy
 //     does not arrive ([ListLacking]).
+//   - Readable is enough: a stop needs every block to stay readable, and writes to go on. Only a removal needs a write
+//     quorum of copies on the other nodes. A second stop is refused while the first server is away.
 //   - No endless wait: a no says whether waiting can change it.
 package stopping
 
@@ -19,6 +21,9 @@ import (
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
+
+// RepairClasses has the bits of the classes of background work that add copies and shards.
+const RepairClasses = 1<<state.ClassRedundancy | 1<<state.ClassRebuild
 
 // Facts are what the leader knows about one question.
 type Facts struct {
@@ -34,6 +39,8 @@ type Facts struct {
 	// Lacking comes from ListLacking. HaveArrived means that all that lacked a moment ago has been written since.
 	Lacking     Lacking
 	HaveArrived bool
+	// RepairLacksSpace means that copies or shards wait for free space.
+	RepairLacksSpace bool
 }
 
 // Node is a blockserver.
@@ -69,6 +76,15 @@ type Verdict struct {
 	Why      string
 	// IsAlwaysNeeded means that waiting does not help. A restart that an operator has asked for then goes on.
 	IsAlwaysNeeded bool
+	// LosesReads means that the reason is data that cannot be read without the servers. Nodes is how many they have.
+	LosesReads bool
+	Nodes      int
+}
+
+// IsFinal reports whether the answer stays no until the cluster or a bucket is changed. IsAlwaysNeeded also covers a
+// server that does not work, whose restart need not wait for the faults of others.
+func (v Verdict) IsFinal() bool {
+	return v.IsAlwaysNeeded && (v.Obstacle == Shape || v.Obstacle == LastCopies)
 }
 
 // Decide says whether the servers may stop.
@@ -81,15 +97,33 @@ func Decide(f Facts) Verdict {
 	nodesAreGone := !slices.ContainsFunc(f.Nodes, f.isOwnAndServes)
 	isLasting := nodesAreGone && !f.Stop.HasVoter
 	if obstacle == LastCopies {
-		isLasting = nodesAreGone || !f.hasRepairTargets()
+		stuck := f.explainStuckRepair()
+		why, isLasting = why+stuck, nodesAreGone || stuck != ""
 	}
-	return Verdict{Obstacle: obstacle, Why: why, IsAlwaysNeeded: isLasting || obstacle == Shape}
+	isShortOfCopies := obstacle == Shape && (f.Stop.Why == "" || f.Stop.LosesReads)
+	return Verdict{
+		Obstacle: obstacle, Why: why, IsAlwaysNeeded: isLasting || obstacle == Shape,
+		LosesReads: obstacle == LastCopies || isShortOfCopies, Nodes: len(f.Stop.Nodes),
+	}
 }
 
-// hasRepairTargets reports whether enough other nodes have free space to take a write quorum of copies.
-func (f Facts) hasRepairTargets() bool {
-	targets := slices.DeleteFunc(f.listOthers(), func(n Node) bool { return n.IsFull || n.GetState() != pb.NodeState_NODE_STATE_UP })
-	return len(targets) >= int(f.Cluster.GetSettings().GetQuorum())
+// explainStuckRepair returns a clause on why the lacking copies and shards will not come, or "".
+func (f Facts) explainStuckRepair() string {
+	targets := slices.DeleteFunc(f.listOthers(), func(n Node) bool {
+		hasReturned := n.GetState() == pb.NodeState_NODE_STATE_DOWN && !n.IsSilent
+		isUp := n.GetState() == pb.NodeState_NODE_STATE_UP || hasReturned
+		return n.IsFull || !isUp
+	})
+	lacksTarget := func(holders []uint32) bool {
+		return !slices.ContainsFunc(targets, func(n Node) bool { return !slices.Contains(holders, n.ID) })
+	}
+	switch {
+	case f.Cluster.GetSettings().GetPausedClasses()&RepairClasses != 0:
+		return "; repairs are paused"
+	case f.RepairLacksSpace, len(targets) == 0, slices.ContainsFunc(f.Lacking.Holders, lacksTarget):
+		return "; the repair needs another node with free space"
+	}
+	return ""
 }
 
 // isOwnAndServes ignores IsSilent, because a busy node may miss one request.
@@ -110,13 +144,15 @@ func (f Facts) findObstacle() (Obstacle, string) {
 	if why := f.findUnreliableCopies(); why != "" {
 		return Fault, why
 	}
-	why, critical := f.describeCritical()
-	switch {
-	case f.Lacking.Work.GetMore(), f.Lacking.Copies > 0 && !f.HaveArrived:
-		return LastCopies, why
+	switch lacking := len(f.Lacking.Work.GetRows()); {
+	case f.Lacking.Work.GetMore():
+		return LastCopies, "so many blocks lack copies that the leader cannot tell whether they need these nodes"
+	case lacking > 0 && !f.HaveArrived:
+		return LastCopies, fmt.Sprintf("without it, blocks or stripes that wait for repair cannot be read (%d)", lacking)
 	case f.Stop.Why != "":
 		return Shape, f.Stop.Why
-	case critical > f.Lacking.Copies:
+	}
+	if why := f.findOnlyCopies(); why != "" {
 		return Shape, why
 	}
 	return None, ""
@@ -168,26 +204,27 @@ func (f Facts) findUnreliableCopies() string {
 	return ""
 }
 
-// describeCritical counts the copies and shards on the nodes in question that their blocks and stripes cannot spare. It
-// describes those of the node that has most.
-func (f Facts) describeCritical() (why string, count uint64) {
-	why = "so many blocks lack copies that the leader cannot tell whether they need these nodes; wait for their repair"
-	quorum, most := f.Cluster.GetSettings().GetQuorum(), uint64(0)
+// findOnlyCopies describes the data that needs one of the nodes in question, and waits for no repair. The log does not
+// count single copies by node, so any node with critical blocks may have them.
+func (f Facts) findOnlyCopies() string {
+	var singles, shards uint64
+	if byCopies := f.Cluster.GetCounters().GetReferencedByCopies(); len(byCopies) > 1 {
+		singles = byCopies[1]
+	}
 	for _, n := range f.Nodes {
 		if !f.isOwn(n) {
 			continue
 		}
-		blocks, stripes := n.GetCriticalBlocks(), state.CriticalStripes(f.Cluster, n.Node)
-		count += blocks + stripes
-		if blocks+stripes <= most {
-			continue
+		if singles > f.Lacking.SingleCopies && n.GetCriticalBlocks() > 0 {
+			return fmt.Sprintf("some blocks have only one copy, and those on node %d cannot be read without it", n.ID)
 		}
-		most = blocks + stripes
-		why = fmt.Sprintf("%d stripes would be worth fewer copies than the write quorum (%d) without node %d", stripes, quorum, n.ID)
-		if blocks > 0 {
-			why = fmt.Sprintf("%d referenced blocks would keep fewer copies than the write quorum (%d, or the replication factor of their buckets where that is less) without node %d",
-				blocks, quorum, n.ID)
+		byStrength := n.GetStripesByStrength()
+		for _, stripes := range byStrength[:min(len(byStrength), 2)] {
+			shards += stripes
+		}
+		if shards > f.Lacking.Shards {
+			return fmt.Sprintf("some stripes have no shard to spare, and cannot be read without node %d", n.ID)
 		}
 	}
-	return why, count
+	return ""
 }

@@ -19,7 +19,11 @@ type Stop struct {
 	Why string
 	// IsAlways means that the cluster would lack the same if all servers and links worked.
 	IsAlways bool
+	// LosesReads means that Why is about blocks that cannot be read.
+	LosesReads bool
 }
+
+const unreadableBlocks = "some blocks cannot be read"
 
 // JudgeStop judges the stop of these nodes and metaservers. A node of `ashlar server` stops together with the other nodes
 // and the metaservers of its process.
@@ -44,6 +48,7 @@ func JudgeStop(c Cluster, nodes []uint32, metaservers []int) Stop {
 	if lack, causes := newJudge(c).findLack(l); lack != "" {
 		usually, _ := newJudge(c.withoutFaults()).findLack(l)
 		s.Why, s.IsAlways = without+" "+lack+causes, lack == usually
+		s.LosesReads = lack == unreadableBlocks
 	}
 	return s
 }
@@ -60,7 +65,7 @@ func (j *judge) findLack(l loss) (lack, causes string) {
 	case j.UnheardGateway != "" && len(l.metaservers) > 0:
 		return "a gateway may reach no metaserver", "; the gateway " + j.UnheardGateway + " has not reported its links to the new leader yet"
 	case v.blocks == lost && len(l.nodes) > 1: // the log counts the blocks that need a single node
-		return "some blocks cannot be read", j.nameSilentNodes()
+		return unreadableBlocks, j.nameSilentNodes()
 	}
 	return "", ""
 }

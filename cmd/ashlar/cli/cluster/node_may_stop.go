@@ -24,11 +24,16 @@ func nodeMayStopCommand(a *app.App) *cobra.Command {
 		if err := (nodePrinter{a}).MayStop(s); err != nil || s.MayStop {
 			return err
 		}
+		if s.AlwaysNeeded {
+			return protocol.Errorf(protocol.PreconditionFailed,
+				"node %d may not stop, and %w: %s. Add servers or redundancy first, or stop it and accept the outage", n, app.ErrAlwaysNeeded, s.Why)
+		}
 		return protocol.Errorf(protocol.PreconditionFailed, "node %d may not stop now: %s", n, s.Why)
 	})
-	cmd.Long = "may-stop says whether you can stop a node now without a risk. It exits with 0 for yes and with 4\n" +
-		"for no. If blocks would be left with too few copies, it lists them. The result is valid only for\n" +
-		"this moment. `ashlar node maintenance` makes the same check and reserves the permission.\n" +
+	cmd.Long = "may-stop says whether every block stays readable, and writes go on, if you stop a node now. It exits\n" +
+		"with 0 for yes, with 4 for not yet, and with 13 if waiting does not help, for example because a\n" +
+		"bucket keeps only one copy. It then names that bucket. The result is valid only for this moment.\n" +
+		"`ashlar node maintenance` makes the same check and reserves the permission.\n" +
 		"Copies that clients are still writing are no reason for a no, if they arrive within seconds.\n\n" +
 		"The result is also no if the cluster would stop. A node of `ashlar server` stops with the whole\n" +
 		"process, so the result is for all disks and metaservers of that machine.\n\n" +
