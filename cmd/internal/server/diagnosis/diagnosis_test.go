@@ -220,3 +220,17 @@ func TestProbes(t *testing.T) {
 		}
 	}
 }
+
+func TestTheMirrorGivesUpNoMachineThatHasAVoterLeft(t *testing.T) {
+	for _, hasVoterLeft := range []bool{true, false} {
+		f := with(site(2, 1), link(2, PartlyOpen), noLeader)
+		f.Status.Members[0].Voter, f.Voters = false, []string{"m2", "m3"}
+		f.Status.Members = append(f.Status.Members, &pb.MetaMember{Id: "m3", Machine: "h2", ClientAddress: "h2:7401", Voter: true, Silent: !hasVoterLeft})
+		cause := Diagnose(f).Causes[0]
+		for _, words := range []string{"store is down", "--accept-loss"} {
+			if strings.Contains(cause.String(), words) == hasVoterLeft {
+				t.Errorf("a voter is left: %v: %v", hasVoterLeft, cause)
+			}
+		}
+	}
+}

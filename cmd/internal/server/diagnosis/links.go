@@ -192,7 +192,21 @@ func (j *judge) listSilentMembers(links []Link) (ids []string) {
 	return ids
 }
 
+// hasRunningVoter reports whether a machine that lacks some of its voters still runs another one.
+func (j *judge) hasRunningVoter(l Link) bool {
+	return l.State == PartlyOpen && slices.ContainsFunc(j.Status.GetMembers(), func(m *pb.MetaMember) bool {
+		return j.nameMachineOf(m) == l.Machine && m.GetVoter() && !m.GetSilent()
+	})
+}
+
 func (j *judge) addLostMachines(gone []Link) {
+	// Such a machine may serve reads, and can recover with a smaller loss than this one.
+	if at := slices.IndexFunc(gone, j.hasRunningVoter); at >= 0 && !j.isSingleRole() {
+		kind, what, steps := gone[at].describe()
+		j.explainMachine(gone[at].Machine)
+		j.add(kind.New(machineSubject(gone[at].Machine), what+"; the metadata has no quorum without them, so the store takes no writes", steps...), gone[at].Error)
+		return
+	}
 	var names []string
 	for _, l := range gone {
 		names = append(names, l.Machine)
