@@ -32,7 +32,7 @@ import (
 
 // site describes this machine to package recovery, which decides what may be given up.
 func (m *Machine) site() recovery.Site {
-	return recovery.Site{Disks: m.disks, Witness: m.replica.Witness, Address: m.cfg.address}
+	return recovery.Site{Disks: m.disks, Witness: m.replica.Witness, Address: m.cfg.address, Rejoined: m.rejoined.Load()}
 }
 
 // planRecovery reads Config.Lost. It refuses to start if the operator has not accepted the data loss.

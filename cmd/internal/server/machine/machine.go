@@ -70,6 +70,8 @@ type Machine struct {
 	keptByLock uint32
 	// registersAgain is set once, if the blockservers have registered before the migration, and so without the machine's name.
 	registersAgain atomic.Bool
+	// rejoined is recovery.Site.Rejoined.
+	rejoined atomic.Pointer[protocol.Version]
 	// givesUpMachines is set while GiveUp removes machines.
 	givesUpMachines atomic.Bool
 	// supervising is closed when the start has handed all roles to their supervisors.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/cmd/internal/server/disks"
+	"github.com/ashlar/ashlar/internal/cluster/pbversion"
 	"github.com/ashlar/ashlar/internal/health/readonly"
 	"github.com/ashlar/ashlar/internal/pacing/sleep"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -62,6 +63,10 @@ func (o otherMachines) serve(role string) bool {
 }
 
 func (m *Machine) noteOtherMachines(status *pb.ClusterStatus) {
+	hasLeader := slices.ContainsFunc(status.GetMembers(), (*pb.MetaMember).GetLeader)
+	if hasLeader {
+		m.rejoined.CompareAndSwap(nil, new(pbversion.From(status.GetVersion())))
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	here, elsewhere := 0, 0
@@ -78,7 +83,7 @@ func (m *Machine) noteOtherMachines(status *pb.ClusterStatus) {
 	m.others.haveQuorum = elsewhere > here
 	// Only a leader counts unreadable blocks. Its count includes those that only a read-only disk has.
 	switch {
-	case !slices.ContainsFunc(status.GetMembers(), (*pb.MetaMember).GetLeader):
+	case !hasLeader:
 		m.others.haveBlocks = false
 	case status.GetUnreadableBlocks() <= status.GetLostBlocks():
 		m.others.haveBlocks = true

@@ -114,18 +114,38 @@ func (s Site) describeRisks(risks verdict.Risks, q verdict.Request, c cost) (tex
 	return text
 }
 
-// describeLostChanges says what the survivor knows. The second machine of a mirror cannot know whether the first has gone
-// on alone, because it would have missed the entry that says so.
+// describeLostChanges says what the survivor knows. The second machine of a mirror cannot know whether it was cut off,
+// because it would have missed the entry that says so.
 func (s Site) describeLostChanges(c cost) string {
-	m := c.status.GetMirror()
-	isSecond := slices.ContainsFunc(c.status.GetMembers(), func(member *pb.MetaMember) bool {
-		return member.GetId() == m.GetMember() && giveup.MachineOf(member) == s.Disks.Record().Name
-	})
-	if !isSecond || m.GetState() != pb.MirrorState_MIRROR_STATE_IN_SYNC {
+	switch {
+	case !s.isMirror(c):
 		return "Without the quorum of the metadata, the last changes may be lost too."
+	case s.mayHaveMissedChanges(c):
+		return "This machine was restarted or had fallen behind, and the other one may have gone on alone. All changes after " +
+			text.Moment(pbversion.From(c.status.GetVersion())) + " would be lost: new objects would be missing, and deleted objects and revoked keys would return."
 	}
-	return "This machine was in sync when it last heard from the other one. So it has every acknowledged write, unless it was stopped or " +
+	return "This machine was in sync when it last heard from the other one. So it has every acknowledged write, unless it was " +
 		"cut off, and the other one went on alone. It cannot know that; the last changes would then be lost too."
+}
+
+func (s Site) isMirror(c cost) bool {
+	return slices.ContainsFunc(c.status.GetMembers(), func(member *pb.MetaMember) bool {
+		return member.GetId() == c.status.GetMirror().GetMember() && giveup.MachineOf(member) == s.Disks.Record().Name
+	})
+}
+
+// mayHaveMissedChanges distrusts a log that says "in sync" until it has caught up with a leader since this process began.
+func (s Site) mayHaveMissedChanges(c cost) bool {
+	hasCaughtUp := s.Rejoined != nil && !pbversion.From(c.status.GetVersion()).Less(*s.Rejoined)
+	return !hasCaughtUp || c.status.GetMirror().GetState() != pb.MirrorState_MIRROR_STATE_IN_SYNC
+}
+
+// describeDamage limits the count to what a mirror knows, if that may be less than the store had.
+func (s Site) describeDamage(lost string, c cost) string {
+	if s.isMirror(c) && s.mayHaveMissedChanges(c) {
+		return c.Count.Cost("This machine may lack newer objects, which nobody can count. Among those that it knows, giving up " + lost)
+	}
+	return c.Count.Cost("Giving up " + lost)
 }
 
 // listOtherMachines returns the cluster's machines, except this one and those in gone.

@@ -60,6 +60,7 @@ func (s Site) CheckNewGroup(r Running, source *disks.Disk) (giveup.Result, error
 		return giveup.Result{}, err
 	}
 	result := giveup.NewResult(s.DescribeLost(r.Request), c.nodes, c.Count)
+	result.Cost = s.describeDamage(s.DescribeLost(r.Request), c)
 	err = giveup.CheckNames(r.Machines, slices.Concat(c.machines, c.former))
 	if err != nil {
 		return result, err

@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/internal/cluster/topology"
 	"github.com/ashlar/ashlar/internal/health/readonly"
 	"github.com/ashlar/ashlar/internal/health/verdict"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -27,6 +28,8 @@ type Site struct {
 	Witness *readonly.Witness
 	// Address returns where other machines reach one of this machine's ports (package ports).
 	Address func(port int) string
+	// Rejoined is the version that a leader had when this process first heard from one; nil before that.
+	Rejoined *protocol.Version
 }
 
 // IsNodeOf reports whether n is the node of a disk. The recorded number alone is not proof: after a restore from a

@@ -67,7 +67,7 @@ func (p *planner) askForConsent(risks verdict.Risks) error {
 }
 
 func (p *planner) describeCost(risks verdict.Risks) string {
-	return p.cost.Count.Cost("Giving up "+p.listNames()) + p.describeRisks(risks, p.request, p.cost)
+	return p.describeDamage(p.listNames(), p.cost) + p.describeRisks(risks, p.request, p.cost)
 }
 
 func (p *planner) listNames() string {
