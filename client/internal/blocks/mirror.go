@@ -13,6 +13,10 @@ import (
 // write also waits for a copy on the other. The metaservers accept a block without that copy, and then no longer say
 // that the mirror is in sync (docs/internals/mirror.md).
 
+// maxMirrorStall is how long writes wait for a machine that completes no upload. A node whose disk hangs still responds to
+// the leader, which needs far longer to pause the mirror.
+const maxMirrorStall = 3 * time.Second
+
 // mayBeMirror is also true for a layout from just before the mirror began.
 func mayBeMirror(a *pb.Layout) bool {
 	machines := map[string]bool{}
@@ -39,8 +43,8 @@ func (l *layout) lacksMirrorCopy(claims []protocol.Claim, need Need) bool {
 	return l.mayBeMirror && need.Redundancy > 1 && !l.spansMachines(claimants(claims))
 }
 
-// awaitMirror waits, after the write quorum, until both machines have the block, the other machine's nodes have failed,
-// or the log says that the store goes on without it.
+// awaitMirror waits, after the write quorum, until both machines have the block, the other machine's nodes have failed or
+// stalled, or the log says that the store goes on without it.
 func (d *delivery) awaitMirror(ctx context.Context, need Need) {
 	refresh := !d.layout.isMirrorInSync()
 	for d.layout.lacksMirrorCopy(d.claims, need) {
@@ -52,15 +56,29 @@ func (d *delivery) awaitMirror(ctx context.Context, need Need) {
 		if !l.spansMachines(d.asked) && !d.sendToOtherMachine(need) {
 			return
 		}
+		left := d.findTimeLeftForMirror()
+		if left <= 0 {
+			return
+		}
 		select {
 		case r := <-d.results:
 			d.recordResult(r)
-		case <-time.After(layoutAge):
+		case <-time.After(min(layoutAge, left)):
 			refresh = true
 		case <-ctx.Done():
 			return
 		}
 	}
+}
+
+// findTimeLeftForMirror returns how long the other machine's nodes that are getting the block may still stall.
+func (d *delivery) findTimeLeftForMirror() (left time.Duration) {
+	for _, n := range d.asked {
+		if d.layout.spansMachines([]protocol.NodeID{d.claims[0].Node, n}) {
+			left = max(left, maxMirrorStall-d.fleet.roster.measureStall(n))
+		}
+	}
+	return left
 }
 
 // sendToOtherMachine reports whether it has found a node to try. A mirror that is in sync gets the block even if this

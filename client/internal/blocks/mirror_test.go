@@ -71,6 +71,23 @@ func TestAWriteGoesOnOnceTheMirrorIsPaused(t *testing.T) {
 	})
 }
 
+func TestAHungMirrorStallsWritesOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, second := newMirrorWorld(t, 2, pb.MirrorState_MIRROR_STATE_IN_SYNC)
+		delayPuts(second, 30*time.Second)
+		begun := time.Now()
+		for _, content := range []string{"first", "second", "third"} {
+			p, _ := w.newEncodedBlock([]byte(content))
+			_, err := w.fleet.Store(t.Context(), p, testVersion, Need{}, nil)
+			p.Release()
+			if took := time.Since(begun); err != nil || took < maxMirrorStall || took > maxMirrorStall+layoutAge/2 {
+				t.Errorf("the %s block is stored after %v: %v", content, took, err)
+			}
+		}
+		w.waitForStragglers()
+	})
+}
+
 func TestTheFirstWriteAfterAnOutageWaitsForTheMirror(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, second := newMirrorWorld(t, 2, pb.MirrorState_MIRROR_STATE_ALONE)

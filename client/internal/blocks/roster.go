@@ -35,6 +35,9 @@ type health struct {
 	recent    [slowInARow]time.Duration
 	responded time.Time
 	inflight  int
+	// puts counts the running uploads of copies. putsMoved is when one has last succeeded, or begun alone.
+	puts      int
+	putsMoved time.Time
 	// lagsUntil is the time until which writes avoid the node, after it alone kept a put waiting for a long time.
 	lagsUntil time.Time
 	// noPiecesUntil is the time until which the node gets no erasure-coded shards, because it was too slow for a stripe write.
@@ -96,6 +99,36 @@ func (r *roster) endExchange(n protocol.NodeID, took time.Duration, err error) {
 			h.hungUntil = time.Now().Add(maxPenalty)
 		}
 	}
+}
+
+func (r *roster) beginPut(n protocol.NodeID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	h := r.healthOf(n)
+	if h.puts == 0 {
+		h.putsMoved = time.Now()
+	}
+	h.puts++
+}
+
+func (r *roster) endPut(n protocol.NodeID, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	h := r.healthOf(n)
+	h.puts--
+	if err == nil {
+		h.putsMoved = time.Now()
+	}
+}
+
+// measureStall returns how long n has had uploads running, and completed none.
+func (r *roster) measureStall(n protocol.NodeID) time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if h := r.nodes[n]; h != nil && h.puts > 0 {
+		return time.Since(h.putsMoved)
+	}
+	return 0
 }
 
 // penalty returns how long a failed node is tried only as a last choice. The time doubles with each consecutive

@@ -269,8 +269,10 @@ func (d *delivery) sendToNext(quorum int) {
 	d.pending++
 	d.encoded.Hold()
 	l, warm := d.layout, n == d.warm
+	d.fleet.roster.beginPut(n)
 	go func() {
 		claim, err := d.fleet.putBlock(d.ctx, l, n, d.encoded, putRequest{version: d.version, warm: warm})
+		d.fleet.roster.endPut(n, err)
 		d.encoded.Release()
 		d.results <- sendResult{n, claim, err}
 	}()
