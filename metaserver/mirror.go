@@ -54,9 +54,14 @@ func (k *mirrorKeeper) plan(r state.Reader) (*record.ChangeMirror, error) {
 		return nil, err
 	}
 	k.last = row
-	hasNonvoter := slices.ContainsFunc(s.replica.Configuration().Members, func(m replica.Member) bool { return !m.Voter })
-	if before == nil || (row.GetMirror() == nil && !hasNonvoter) {
+	if before == nil {
 		return nil, nil
+	}
+	if row.GetMirror() == nil {
+		members, err := state.MetaMembers(r)
+		if err != nil || !s.mayHaveMirror(members) {
+			return nil, err
+		}
 	}
 	s.logMirror(before, row)
 	status, err := state.Status(r)
@@ -75,6 +80,15 @@ func (k *mirrorKeeper) plan(r state.Reader) (*record.ChangeMirror, error) {
 	_, member.IsSilent = group.Silent[wanted.GetMember()]
 	member.IsCaughtUp = member.Stored >= before.GetAppliedIndex()
 	return mirror.Next(row.GetMirror(), wanted, status.GetNodes(), member), nil
+}
+
+// mayHaveMirror spares other clusters the reading of their status.
+func (s *Server) mayHaveMirror(members []*record.MetaMember) bool {
+	machines := map[string]bool{}
+	for _, m := range members {
+		machines[m.GetMachine()] = true
+	}
+	return len(machines) == 2 || slices.ContainsFunc(s.replica.Configuration().Members, func(m replica.Member) bool { return !m.Voter })
 }
 
 // logMirror goes by the state, because the replica pauses the mirror too.

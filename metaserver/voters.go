@@ -85,7 +85,7 @@ func (s *Server) takeNextStep(ctx context.Context) (step suffrage.Step, err erro
 			members[i].Away, members[i].Answers = true, false
 		}
 	}
-	if err := errors.Join(s.markLeaving(members), s.markZones(members)); err != nil {
+	if err := errors.Join(s.markLeaving(members), s.markZones(members), s.markMirror(members)); err != nil {
 		return step, err
 	}
 	if suffrage.Next(members) == step {
@@ -125,6 +125,18 @@ func (s *Server) markZones(members []suffrage.Member) error {
 	nodes, err := readStale(s.replica, state.Nodes)
 	for i, m := range members {
 		members[i].Zone = topology.ZoneOf(m.Machine, nodes)
+	}
+	return err
+}
+
+// markMirror tells suffrage which member is the mirror, also while that is paused.
+func (s *Server) markMirror(members []suffrage.Member) error {
+	if len(members) < 2 {
+		return nil
+	}
+	row, err := readStale(s.replica, state.ClusterRow)
+	for i, m := range members {
+		members[i].IsMirror = m.ID == row.GetMirror().GetMember() && row.GetSettings().GetFeatureLevel() >= state.MirrorVoteLevel
 	}
 	return err
 }

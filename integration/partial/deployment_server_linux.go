@@ -82,9 +82,10 @@ func (d allInOne) admit(s *Site, h *Host) error {
 	return nil
 }
 
-// countSeats gives the first machine all votes if there are fewer than three machines.
+// countSeats gives the first machine the majority if there are fewer than three machines.
 func (allInOne) countSeats(s *Site) int {
-	if len(s.Hosts) >= seats {
+	mirrorVotes := len(s.Hosts) == 2 && len(s.Hosts[0].Drives) == 2
+	if len(s.Hosts) >= seats || mirrorVotes {
 		return seats
 	}
 	return min(seats, len(s.Hosts[0].Drives))

@@ -49,7 +49,7 @@ var (
 
 func listVictims(l Layout) []Role {
 	if l == TwoMachines {
-		// The first machine has all votes, so that nothing is expected without it.
+		// The first machine has the majority, so that nothing is expected without it.
 		return []Role{Spare, Blockserver, Gateway}
 	}
 	return []Role{Leader, Leader, Voter, Blockserver, Gateway}

@@ -196,6 +196,9 @@ func (s *Site) FindPart(st Status, role Role) (Part, error) {
 			return Part{}, err
 		}
 		others := without(s.Hosts, leader.Host)
+		if len(s.Hosts) == 2 {
+			others = s.Hosts // The mirror may lead, but only the first machine has a quorum.
+		}
 		return Part{Host: others[len(others)-1], Role: role}, nil
 	}
 	var found []Part

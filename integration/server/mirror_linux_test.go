@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -19,6 +20,8 @@ import (
 	"github.com/ashlar/ashlar/integration/machines"
 	"github.com/ashlar/ashlar/integration/wait"
 )
+
+const wasInSync, wasRestarted = "This machine was in sync", "This machine was restarted"
 
 // mirrorRound is a mirror under load.
 type mirrorRound struct {
@@ -71,10 +74,10 @@ func (r *mirrorRound) writeFor(limit time.Duration) {
 	}
 }
 
-// recoverOnSecond gives up the first machine, which must be dead.
-func (r *mirrorRound) recoverOnSecond() {
+// recoverOnSecond gives up the first machine, which must be dead. The refusal without consent must have these words.
+func (r *mirrorRound) recoverOnSecond(words string) {
 	remove := []string{"node", "remove", "--machine", "one"}
-	awaitRefusal(r.second, "This machine was in sync", remove...)
+	awaitRefusal(r.second, words, remove...)
 	r.second.AwaitSuccess(append(remove, "--accept-loss")...)
 	wait.Until(r.t, "the second machine serves", func() bool { return r.load.put(r.t.Context(), r.reader) == nil })
 }
@@ -145,7 +148,7 @@ func TestTheSecondMachineHasEveryAcknowledgedWrite(t *testing.T) {
 			deleted := awaitDeleted()
 			end()
 
-			r.recoverOnSecond()
+			r.recoverOnSecond(wasInSync)
 			r.load.Verify(r.reader)
 			for _, path := range deleted {
 				if a, err := r.reader.Do(t.Context(), s3test.Request{Method: http.MethodHead, Path: path}); err != nil || a.Status != http.StatusNotFound {
@@ -183,7 +186,7 @@ func TestTheSecondMachineHasWhatAReadOnlyFirstOneShows(t *testing.T) {
 	// The kernel of the first machine would still deliver the entry to the old connection.
 	r.second.Kill()
 	r.second.Launch("a", "--listen", r.second.Address, "--zone", "two")
-	awaitRefusal(r.second, "This machine was in sync", "node", "remove", "--machine", "one")
+	awaitRefusal(r.second, wasRestarted, "node", "remove", "--machine", "one")
 	end()
 	r.first.Start(r.line...)
 	var shown int
@@ -199,7 +202,7 @@ func TestTheSecondMachineHasWhatAReadOnlyFirstOneShows(t *testing.T) {
 	}
 
 	r.first.Kill()
-	r.recoverOnSecond()
+	r.recoverOnSecond(wasRestarted)
 	r.load.Verify(r.reader)
 	if a, err := r.reader.Do(t.Context(), s3test.Request{Method: http.MethodHead, Path: path}); err != nil || a.Status != shown {
 		t.Errorf("the first machine gave %d, and the second gives %+v, %v", shown, a, err)
@@ -227,4 +230,55 @@ func TestAMirrorWithoutItsBlockserverSaysSo(t *testing.T) {
 	r.second.Kill()
 	r.load.Write(r.writer, 4)
 	r.load.Verify(r.writer)
+}
+
+func TestTwoDisksAndAMirrorWriteWithoutAnyOneOfThem(t *testing.T) {
+	needMachines(t)
+	t.Parallel()
+	r := newMirrorRound(t, "a", "b")
+	awaitRoles(r.first, "one one two")
+	awaitMirror(r.first, "in-sync")
+	writeAgain := func(what string) {
+		wait.Until(t, "a write "+what, func() bool { return r.load.put(t.Context(), r.writer) == nil })
+	}
+
+	r.first.AwaitSuccess("member", "transfer", r.second.Address+":7400")
+	r.load.Write(r.writer, 4)
+	awaitMirror(r.first, "in-sync")
+	end := r.silenceSecond(true)
+	writeAgain("without the mirror, which has led")
+	awaitMirror(r.first, "alone")
+	end()
+	awaitMirror(r.first, "in-sync")
+	awaitRoles(r.first, "one one two")
+
+	r.first.Kill()
+	must(t, os.RemoveAll(filepath.Join(r.first.Dir, "a")))
+	r.first.Start(r.line...)
+	writeAgain("without a disk")
+	r.load.Write(r.writer, 4)
+	if text, _ := r.second.Try("doctor"); strings.Contains(text, "store is down") || strings.Contains(text, "--accept-loss") {
+		t.Errorf("doctor on the mirror:\n%s", text)
+	}
+
+	r.first.AwaitSuccess("disk", "forget", "a")
+	awaitRoles(r.first, "[two] one", "one one two")
+	awaitMirror(r.first, "in-sync")
+	r.load.Verify(r.reader)
+}
+
+func TestAMirrorThatWasStoppedSaysWhatItMayLack(t *testing.T) {
+	needMachines(t)
+	t.Parallel()
+	r := newMirrorRound(t, "a")
+	awaitMirror(r.first, "in-sync")
+	r.second.Stop()
+	r.load.Write(r.writer, 4)
+	r.first.Kill()
+	r.second.Launch("a", "--listen", r.second.Address, "--zone", "two")
+	text := awaitRefusal(r.second, wasRestarted, "node", "remove", "--machine", "one")
+	expect(t, text, "may lack newer objects", "All changes after version")
+	if strings.Contains(text, "in sync") {
+		t.Errorf("the refusal:\n%s", text)
+	}
 }

@@ -179,7 +179,7 @@ func TestALostMachineThatReturnsKeepsNoLogin(t *testing.T) {
 	one.Start("a", "b", "--listen", one.Address, "--zone", "one")
 	line := []string{"a", "--listen", two.Address, "--zone", "two"}
 	two.Start(append(line, one.JoinWords()...)...)
-	awaitRoles(one, "[two] one one")
+	awaitRoles(one, "one one two")
 	awaitLoginDisk(two, "a")
 	login := keepCopy(two, "a/login.pem")
 	two.Kill()

@@ -11,7 +11,7 @@ import (
 )
 
 // Describe returns the mirror that the cluster should have, in the state that the log gives it. It returns nil unless one
-// machine has all votes, a second one has a metaserver, and the layout puts each block on both. s must say who votes.
+// machine has the quorum, a second one has a metaserver, and the layout puts each block on both. s must say who votes.
 func Describe(s *pb.ClusterStatus) *pb.MirrorStatus {
 	first, second := findMachines(s)
 	isMigrated := s.GetFeatureLevel() >= featurelevel.Floor
@@ -32,23 +32,36 @@ func Describe(s *pb.ClusterStatus) *pb.MirrorStatus {
 	return m
 }
 
-// findMachines returns the machine with all votes, and a member on another one that keeps blocks, or nil. It prefers the
-// member that the log names.
+// findMachines returns the machine with the most votes, and a member on another one that keeps blocks, or nil. It prefers
+// the member that the log names. Only that member may vote too: beside two voters, or until its demotion.
 func findMachines(s *pb.ClusterStatus) (first string, second *pb.MetaMember) {
-	members := s.GetMembers()
-	at := slices.IndexFunc(members, (*pb.MetaMember).GetVoter)
-	if at < 0 || members[at].GetMachine() == "" {
+	members, logged := s.GetMembers(), s.GetMirror().GetMember()
+	votes, voters := map[string]int{}, 0
+	for _, m := range members {
+		if !m.GetVoter() {
+			continue
+		}
+		voters++
+		votes[m.GetMachine()]++
+		if m.GetId() != logged && votes[m.GetMachine()] > votes[first] {
+			first = m.GetMachine()
+		}
+	}
+	if first == "" || voters > votes[first]+1 {
 		return "", nil
 	}
-	first = members[at].GetMachine()
 	for _, m := range members {
 		keepsBlocks := slices.ContainsFunc(s.GetNodes(), func(n *pb.BlockNode) bool { return isPlaced(n) && n.GetMachine() == m.GetMachine() })
 		switch {
 		case m.GetMachine() == first:
 		case m.GetVoter():
-			return "", nil
+			isOutvoted := votes[first] > 1 || m.GetId() == logged
+			if !isOutvoted || !keepsBlocks || m.GetMachine() == "" {
+				return "", nil
+			}
+			return first, m
 		case m.GetMachine() == "" || !keepsBlocks:
-		case second == nil || m.GetId() == s.GetMirror().GetMember():
+		case second == nil || m.GetId() == logged:
 			second = m
 		}
 	}

@@ -171,15 +171,17 @@ type progress struct {
 	index   uint64
 	version protocol.Version
 	// mirror is the member that the applied state waits for, and stored how far each member has come (mirror.go).
-	mirror string
-	stored map[string]storedLog
-	wake   chan struct{}
+	mirror            string
+	stored            map[string]storedLog
+	mirrorLacksBlocks bool
+	wake              chan struct{}
 }
 
 func (p *progress) publish(index uint64, m *state.Machine) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.index, p.version, p.mirror = max(p.index, index), m.Version(), m.AwaitedMember()
+	p.mirrorLacksBlocks = m.HasUnmirroredBlocks()
 	p.wakeWaiters()
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// The state can name a member without a vote, the mirror. Raft commits without it, but the leader responds to a command,
+// The state can name a member on a second machine, the mirror. Raft commits without it, but the leader responds to a command,
 // and serves a linearizable read, only when the mirror has stored what the response shows, or when a later entry has
 // paused the mirror (docs/internals/mirror.md).
 
@@ -53,8 +53,23 @@ func (p *progress) readMirror() string {
 	return p.mirror
 }
 
+// countMirrorChecks allows only one Config.Pace to a mirror that lacks blocks. It is not in sync anyway, and the writer may
+// have waited for the same disk already.
+func (p *progress) countMirrorChecks() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.mirrorLacksBlocks {
+		return checksPerPace
+	}
+	return mirrorChecks
+}
+
 // StoredBy returns the last entry that member id has stored for this leader, or 0.
 func (r *Replica) StoredBy(id string) uint64 {
+	if id == r.id {
+		applied, _ := r.progress.read()
+		return applied
+	}
 	term := r.logs.Term()
 	r.progress.mu.Lock()
 	defer r.progress.mu.Unlock()
@@ -64,8 +79,9 @@ func (r *Replica) StoredBy(id string) uint64 {
 // awaitMirror returns nil when the mirror has the applied entry at index, or when the state names no mirror.
 func (r *Replica) awaitMirror(ctx context.Context, index uint64) error {
 	p, term := r.progress, r.logs.Term()
-	isDone := func() bool { return p.mirror == "" || p.findStored(p.mirror, term) >= index }
-	for range mirrorChecks {
+	// A mirror that leads has stored the entry, and could not commit it without a voter of the first machine.
+	isDone := func() bool { return p.mirror == "" || p.mirror == r.id || p.findStored(p.mirror, term) >= index }
+	for checks := 0; checks < p.countMirrorChecks(); checks++ {
 		check, cancel := context.WithTimeout(ctx, r.cfg.Pace/checksPerPace)
 		err := p.await(check, isDone)
 		cancel()

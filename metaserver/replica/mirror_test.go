@@ -176,6 +176,23 @@ func TestTheMirrorHasWhatClientsAreTold(t *testing.T) {
 	}
 }
 
+func TestAMirrorThatLeadsDoesNotWaitForItself(t *testing.T) {
+	t.Parallel()
+	g, first, second := newTwoMachines(t, nil)
+	wait.Until(t, "the mirror leads", func() bool {
+		_ = first.Promote(testContext(t), first.Configuration(), second.name)
+		_ = first.TransferLeadershipTo(testContext(t), second.name)
+		return g.leader() == second
+	})
+	start := &record.ChangeMirror{Step: record.ChangeMirror_START, Member: second.name, Nodes: []uint32{2}}
+	_, err := second.Propose(testContext(t), &record.Command{Body: &record.Command_ChangeMirror{ChangeMirror: start}})
+	mustSucceed(t, err)
+	g.put("a", "new")
+	if second.progress.readMirror() != second.name || second.StoredBy(second.name) == 0 {
+		t.Errorf("the mirror is %q, and has stored %d entries", second.progress.readMirror(), second.StoredBy(second.name))
+	}
+}
+
 func TestAMirrorThatIsLateStaysOne(t *testing.T) {
 	t.Parallel()
 	g, first, second := newTwoMachines(t, isPatient)

@@ -9,12 +9,15 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// With two machines, only the first one votes. Cluster.Mirror says whether writes wait for the second all the same, and
+// With two machines, the first has a quorum by itself. Cluster.Mirror says whether writes wait for the second all the same, and
 // counts the blocks that are not on both (docs/internals/mirror.md). Its changes take no version, because a folder that
 // is an older copy must not look newer by them.
 
 // MirrorLevel is the feature level from which two machines are a mirror.
 const MirrorLevel = 10
+
+// MirrorVoteLevel is the feature level from which the mirror may vote. An earlier release would wait for itself as the leader.
+const MirrorVoteLevel = 11
 
 func validateChangeMirror(q *record.ChangeMirror) error {
 	isComplete := q.Member != "" && len(q.Nodes) > 0
@@ -91,7 +94,7 @@ func isOnOneMachine(m *record.Mirror, nodes []uint32) bool {
 	return len(nodes) > 0 && !slices.ContainsFunc(nodes, func(node uint32) bool { return isSecond(node) != isSecond(nodes[0]) })
 }
 
-// AwaitedMember returns the id of the metaserver without a vote that must have a write before it is acknowledged, or "".
+// AwaitedMember returns the id of the second machine's metaserver that must have a write before it is acknowledged, or "".
 func AwaitedMember(c *record.Cluster) string {
 	if c.Mirror.GetWaitsSince() == 0 {
 		return ""
@@ -101,6 +104,9 @@ func AwaitedMember(c *record.Cluster) string {
 
 // AwaitedMember is the function of that name for the applied state.
 func (m *Machine) AwaitedMember() string { return AwaitedMember(m.cluster) }
+
+// HasUnmirroredBlocks reports whether the applied state counts blocks that are on one of two machines only.
+func (m *Machine) HasUnmirroredBlocks() bool { return m.cluster.GetMirror().GetUnmirroredBlocks() > 0 }
 
 // mirrorStatus returns what the log says of the mirror, or nil.
 func mirrorStatus(c *record.Cluster, nodes []*record.Node) *pb.MirrorStatus {

@@ -5,11 +5,11 @@
 // A member can have the label of its machine. The group then moves towards these roles:
 //
 //	one machine     up to three of its metaservers vote, one for each disk
-//	two machines    only those of the first vote; the second has a non-voter with a full copy
+//	two machines    those of the first vote; the second has a full copy, and votes only beside exactly two
 //	three or more   one voter on each of three machines; all others retire
 //
-// The first machine is the one with the most voters, then the one with the most disks, then the
-// leader's. A member without a label is a machine of its own. It gets its vote when it joins, and
+// The first machine is the one with the most voters, then the one that is not the mirror, then the one with the most
+// disks, then the leader's. A member without a label is a machine of its own. It gets its vote when it joins, and
 // no step changes it.
 //
 // A voter that has been unreachable for long is away. A spare takes its seat: a metaserver on another disk of its machine,
@@ -29,6 +29,7 @@
 //     ready. A promoted spare is also needed for the quorum until the next step, which retires the away voter.
 //   - An outage never lowers the number of voters below three: a member is removed or demoted only if it would also be
 //     surplus with all members reachable. An outage can add a voter, delay a change, or decide between equivalent members.
+//     The exception is a mirror that is away. Without its vote, either voter of the first machine has every entry again.
 //   - Unless four machines vote, a machine keeps its last voter while three machines have members, or while the third
 //     machine is moving its metaserver to another disk.
 //   - Once three zones vote, no zone gets a majority of the voters, unless a voter is drained or removed.

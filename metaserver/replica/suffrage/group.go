@@ -27,6 +27,8 @@ type Member struct {
 	Away bool
 	// Leaving is set if the member's machine is drained, and HasAllBlocks if all other machines are.
 	Leaving, HasAllBlocks bool
+	// IsMirror is set if the log names the member as the mirror of the first machine.
+	IsMirror bool
 }
 
 func (m Member) isReady() bool { return m.Answers && m.CaughtUp }
@@ -34,11 +36,12 @@ func (m Member) isReady() bool { return m.Answers && m.CaughtUp }
 // machine has the members of one machine, best first: voters, then those that respond, then by address.
 type machine []Member
 
-func (m machine) label() string { return m[0].Machine }
-func (m machine) zone() string  { return m[0].Zone }
-func (m machine) votes() bool   { return m[0].Voter }
-func (m machine) voters() int   { return count(m, func(x Member) bool { return x.Voter }) }
-func (m machine) leads() bool   { return slices.ContainsFunc(m, func(x Member) bool { return x.Leader }) }
+func (m machine) label() string       { return m[0].Machine }
+func (m machine) zone() string        { return m[0].Zone }
+func (m machine) votes() bool         { return m[0].Voter }
+func (m machine) voters() int         { return count(m, func(x Member) bool { return x.Voter }) }
+func (m machine) votesAsMirror() bool { return m.votes() && m[0].IsMirror }
+func (m machine) leads() bool         { return slices.ContainsFunc(m, func(x Member) bool { return x.Leader }) }
 
 // group has the machines, those with the most voters first. Of those without a vote, the machines of the zones with the
 // fewest voters come first, and so get a free seat.
@@ -65,7 +68,7 @@ func groupOf(members []Member) (g group) {
 	}
 	slices.SortStableFunc(g, func(a, b machine) int {
 		return cmp.Or(cmp.Compare(b.voters(), a.voters()), cmp.Compare(rivals(a), rivals(b)),
-			cmp.Compare(b[0].Disks, a[0].Disks), trueFirst(a.leads(), b.leads()))
+			trueFirst(!a.votesAsMirror(), !b.votesAsMirror()), cmp.Compare(b[0].Disks, a[0].Disks), trueFirst(a.leads(), b.leads()))
 	})
 	return g
 }

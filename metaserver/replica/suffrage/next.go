@@ -79,7 +79,7 @@ func (g group) spread() (steps []Step) {
 	return steps
 }
 
-// gather lists the membership changes that put all voters on g[0], the machine with the most voters, in order of
+// gather lists the membership changes that put the majority on g[0], the machine with the most voters, in order of
 // preference.
 func (g group) gather() (steps []Step) {
 	first := g[0]
@@ -88,6 +88,10 @@ func (g group) gather() (steps []Step) {
 			steps = append(steps, Step{Promote, m.ID})
 		}
 	}
+	if g.owesSeatToMirror() {
+		steps = append(steps, Step{Promote, g[1][0].ID})
+	}
+	// While the mirror has the third vote and responds, this step would weaken the group.
 	if len(g) == 2 && g[1].votes() && first.label() != "" && g[1].label() != "" && first[0].isReady() {
 		steps = append(steps, Step{Demote, g[1][g[1].voters()-1].ID})
 	}
@@ -101,6 +105,16 @@ func (g group) gather() (steps []Step) {
 		}
 	}
 	return steps
+}
+
+// owesSeatToMirror reports whether the first machine has two voters. With a third on the mirror, the group keeps its quorum
+// without any one of them, and the first machine still has a quorum by itself.
+func (g group) owesSeatToMirror() bool {
+	if len(g) != 2 || g[0].voters() != Seats-1 {
+		return false
+	}
+	m := g[1][0]
+	return m.IsMirror && !m.Voter && m.isReady() && !m.Away
 }
 
 func retireNonvoters(members []Member) (steps []Step) {

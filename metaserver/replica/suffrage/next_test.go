@@ -11,14 +11,14 @@ import (
 )
 
 // parse reads members such as "a1* a2 b1-!". The letter is the machine, and u means none. The marks are
-// * leader, - non-voter, ! silent, !! away, ~ behind, + more disks, > leaving, = has all blocks.
+// * leader, - non-voter, ! silent, !! away, ~ behind, + more disks, > leaving, = has all blocks, ^ mirror.
 func parse(text string) (members []Member) {
 	for word := range strings.FieldsSeq(text) {
 		has := func(mark string) bool { return strings.Contains(word, mark) }
 		members = append(members, Member{
 			ID: word[:2], Address: word[:2], Machine: strings.TrimPrefix(word[:1], "u"),
 			Voter: !has("-"), Leader: has("*"), Answers: !has("!"), CaughtUp: !has("!") && !has("~"),
-			Disks: strings.Count(word, "+"), Away: has("!!"), Leaving: has(">"), HasAllBlocks: has("="),
+			Disks: strings.Count(word, "+"), Away: has("!!"), Leaving: has(">"), HasAllBlocks: has("="), IsMirror: has("^"),
 		})
 	}
 	return members
@@ -55,6 +55,17 @@ func TestNext(t *testing.T) {
 		{"a silent second machine", "a1* a2 b1-!", ""},
 		{"a new disk beside a silent second machine", "a1* a2- b1-!", "promote a2"},
 		{"a second machine has one copy", "a1* b1-! b2-", "retire b1"},
+		{"the mirror of one disk", "a1* b1-^", ""},
+		{"the mirror of two disks", "a1* a2 b1-^", "promote b1"},
+		{"the mirror of three disks", "a1* a2 a3 b1-^", ""},
+		{"a mirror that is behind", "a1* a2 b1-^~", ""},
+		{"a disk fails beside a mirror", "a1!! a2 b1*^", ""},
+		{"its spare", "a1!! a2 a3- b1*^", "promote a3, retire a1"},
+		{"the mirror stays the second machine", "a2 b1*^+", "transfer a2, demote b1"},
+		{"a third disk beside a mirror", "a1* a2 a3- b1^", "promote a3, demote b1"},
+		{"a mirror that is away", "a1* a2 b1^!!", "demote b1"},
+		{"a third machine after a mirror", "a1* a2 b1^ c1-", "promote c1, retire a2"},
+		{"a drained mirror", "a1*= a2= b1^>", "retire b1"},
 		{"a third machine", "a1* b1- c1-", "promote b1, promote c1"},
 		{"a third machine after three disks", "a1* a2 a3 b1- c1-", "promote b1, promote c1, retire a3, retire a2"},
 		{"the leader retires", "a1 a2* a3 b1- c1-", "promote b1, promote c1, retire a3, transfer a1, retire a2"},
@@ -176,6 +187,7 @@ func drawGroup(r *rand.Rand) []Member {
 	}
 	leader := r.IntN(len(words))
 	words[leader] = words[leader][:2] + "*"
+	words[r.IntN(len(words))] += "^"
 	return parse(strings.Join(words, " "))
 }
 

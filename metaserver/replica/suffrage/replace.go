@@ -12,13 +12,16 @@ func (g group) replaceVoter(members []Member) Step {
 	voters := slices.DeleteFunc(slices.Concat(g...), func(m Member) bool { return !m.Voter })
 	machines := count(g, machine.votes)
 	isSpread := machines >= Seats
-	if slices.ContainsFunc(voters, func(m Member) bool { return m.Machine == "" }) || !isSpread && machines != 1 {
+	isAway := func(m Member) bool { return m.Voter && m.Away && !m.Answers }
+	isMirrored := machines == 2 && g[1].votesAsMirror() && g[1].voters() == 1 && slices.ContainsFunc(g[0], isAway)
+	hasSpares := isSpread || machines == 1 || isMirrored
+	if slices.ContainsFunc(voters, func(m Member) bool { return m.Machine == "" }) || !hasSpares {
 		return Step{}
 	}
 	if len(voters) == Seats+1 && machines != Seats { // With three machines, spread retires the surplus voter.
 		return g.retireSurplus(voters, members)
 	}
-	away := slices.IndexFunc(voters, func(m Member) bool { return m.Away && !m.Answers })
+	away := slices.IndexFunc(voters, isAway)
 	if len(voters) != Seats || away < 0 {
 		return Step{}
 	}
