@@ -42,10 +42,15 @@ func (a *applier) removeIdentity(q *record.RemoveIdentity) *record.Result {
 	if q.ReservesName {
 		a.reserveName(x.Identity)
 	}
-	a.replaceIdentity(x.Identity, Identity{})
-	a.putIdentityTombstone(x.Identity) // A second site follows it, and must not undo it.
-	a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_IDENTITY_DELETED, Identity: identities.Ref(x.Identity)})
+	a.deleteIdentityRow(x.Identity)
+	a.endLimit(x.Identity)
 	return a.success()
+}
+
+func (a *applier) deleteIdentityRow(x *pb.Identity) {
+	a.replaceIdentity(x, Identity{})
+	a.putIdentityTombstone(x) // A second site follows it, and must not undo it.
+	a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_IDENTITY_DELETED, Identity: identities.Ref(x)})
 }
 
 func (a *applier) guardRemoval(q *record.RemoveIdentity, x *pb.Identity) error {

@@ -88,6 +88,17 @@ func (a *applier) renameLimit(old, next *pb.Identity) {
 	}
 }
 
+// endLimit deletes the limit of a deleted user, so that the next user of that name does not get it. The row estimate
+// suffices, because it allows for replacing the user's rows.
+func (a *applier) endLimit(deleted *pb.Identity) {
+	if a.level() < 11 || a.cluster.Limits == 0 || deleted.Kind != identities.User {
+		return
+	}
+	if limit := a.findLimit(identities.UserLimit(deleted.Owner, deleted.Name)); limit.Identity != nil {
+		a.deleteIdentityRow(limit.Identity)
+	}
+}
+
 // describeLimitChange lists the values that differ, for the audit log.
 func describeLimitChange(old, next *pb.Limit) (changed []string) {
 	add := func(name string, of func(*pb.Limit) uint64) {

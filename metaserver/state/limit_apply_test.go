@@ -103,3 +103,17 @@ func TestRateLimitsFollowChanges(t *testing.T) {
 	b.mustApply(removeIdentityCommand(newLimit(identities.KeyLimit("App"), nil).Id, false))
 	want("changed true, key/app 2, user/anna/ashlar 3")
 }
+
+func TestALimitEndsWithItsUser(t *testing.T) {
+	for level, remaining := range map[uint32]int{10: 2, 11: 1} {
+		b, user := newLimitTest(t, level), newIdentity(identities.User, "Ann")
+		b.mustApply(putIdentityCommand(user))
+		b.setLimit(identities.UserLimit("", "ann"), &pb.Limit{RequestsPerSecond: 1})
+		b.setLimit(identities.UserLimit("other", "ann"), &pb.Limit{RequestsPerSecond: 2})
+		b.mustApply(removeIdentityCommand(user.Id, false))
+		ans, err := state.RateLimits(b.table, &pb.RateLimitsRequest{})
+		if limits := ans.GetLimits(); err != nil || len(limits) != remaining || limits[remaining-1].RequestsPerSecond != 2 {
+			t.Errorf("at level %d, these limits remain: %v, %v", level, limits, err)
+		}
+	}
+}
