@@ -7,6 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -18,6 +19,9 @@ func (a *API) clusterSet(ctx context.Context, q *pb.ClusterSetRequest) (*pb.Clus
 		return nil, err
 	}
 	asked := &pb.ClusterSetRequest{Redundancy: q.GetRedundancy(), Quorum: q.GetQuorum(), AutoRedundancy: q.GetAutoRedundancy(), AutoQuorum: q.GetAutoQuorum()}
+	if err := checkClusterSet(q, proto.Size(asked) > 0); err != nil {
+		return nil, err
+	}
 	if proto.Size(asked) > 0 {
 		if _, err := a.redundancyPlan(ctx, &pb.RedundancyPlanRequest{Cluster: q}); err != nil {
 			return nil, err
@@ -28,17 +32,17 @@ func (a *API) clusterSet(ctx context.Context, q *pb.ClusterSetRequest) (*pb.Clus
 			return nil, err
 		}
 	}
-	if q.GetNewBuckets() != nil {
-		if _, err := a.propose(ctx, &record.Command{Body: &record.Command_SetNewBuckets{SetNewBuckets: q.GetNewBuckets()}}); err != nil {
-			return nil, err
-		}
-	}
 	if proto.Size(asked) > 0 {
 		set := &record.SetRedundancy{IfVersion: cluster.GetSettingsVersion(), Asked: asked}
 		if _, err := a.propose(ctx, &record.Command{Body: &record.Command_SetRedundancy{SetRedundancy: set}}); err != nil {
 			return nil, err
 		}
 		a.cfg.Work.StartRound()
+	}
+	if q.GetNewBuckets() != nil {
+		if _, err := a.propose(ctx, &record.Command{Body: &record.Command_SetNewBuckets{SetNewBuckets: q.GetNewBuckets()}}); err != nil {
+			return nil, err
+		}
 	}
 	if size := q.GetDefaultBlockSize(); size != 0 {
 		if err := a.setBlockSize(ctx, size); err != nil {
@@ -52,6 +56,21 @@ func (a *API) clusterSet(ctx context.Context, q *pb.ClusterSetRequest) (*pb.Clus
 		ans.Upgrade, err = a.setUpgrade(ctx, q.GetUpgrade())
 	}
 	return ans, err
+}
+
+// checkClusterSet keeps a refused request from changing anything, although each part is a command of its own. The state
+// can refuse only encryption and redundancy, so a request has at most one of them, and that is proposed first.
+func checkClusterSet(q *pb.ClusterSetRequest, setsRedundancy bool) error {
+	if q.GetRequireEncryption() && setsRedundancy {
+		return protocol.Errorf(protocol.InvalidArgument,
+			"requiring encryption cannot be undone, so change the replication factor or the quorum in a command of its own")
+	}
+	if defaults := q.GetNewBuckets(); defaults != nil {
+		if err := state.Validate(&record.Command{Body: &record.Command_SetNewBuckets{SetNewBuckets: defaults}}); err != nil {
+			return err
+		}
+	}
+	return protocol.CheckBucketBlockSize(int64(q.GetDefaultBlockSize()))
 }
 
 func (a *API) setBlockSize(ctx context.Context, size uint32) error {
