@@ -60,9 +60,26 @@ func createSnapshot(r *web.Request) error {
 
 func deleteSnapshot(r *web.Request) error {
 	bucket := r.PathValue("bucket")
+	if err := checkSnapshot(r, bucket); err != nil {
+		return err
+	}
 	s, err := r.Client.DeleteSnapshot(r.Context(), bucket, param(r, "name"))
 	if err != nil {
 		return err
 	}
 	return r.Done(web.BucketURL(bucket, "/snapshots"), "Deleted the snapshot "+s.Name)
+}
+
+// checkSnapshot refuses a form that was loaded for an earlier snapshot of the same name.
+func checkSnapshot(r *web.Request, bucket string) error {
+	taken, err := versionParam(r, "taken")
+	if err != nil || taken.IsZero() {
+		return err
+	}
+	past, err := r.Client.Past(r.Context(), bucket)
+	isShown := func(s client.Snapshot) bool { return s.Name == param(r, "name") && s.At == taken }
+	if err == nil && !slices.ContainsFunc(past.Snapshots, isShown) {
+		return web.ErrReplaced
+	}
+	return err
 }

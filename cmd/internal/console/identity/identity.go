@@ -31,12 +31,12 @@ func Section() web.Section {
 		section.Routes = append(section.Routes, []web.Route{
 			{Pattern: "GET " + p.path(), Handle: p.list, Operator: true},
 			{Pattern: "POST " + p.path(), Handle: p.create, Operator: true},
-			{Pattern: "GET " + p.path() + "/view", Handle: p.show, Operator: true},
-			{Pattern: "POST " + p.path() + "/edit", Handle: p.edit, Operator: true},
-			{Pattern: "POST " + p.path() + "/delete", Handle: p.delete, Operator: true},
+			{Pattern: "GET " + p.path() + "/view", Handle: p.show, Subject: p.findID, Operator: true},
+			{Pattern: "POST " + p.path() + "/edit", Handle: p.edit, Subject: p.findID, Operator: true},
+			{Pattern: "POST " + p.path() + "/delete", Handle: p.delete, Subject: p.findID, Operator: true},
 		}...)
 		if p.HasSessions {
-			section.Routes = append(section.Routes, web.Route{Pattern: "POST " + p.path() + "/revoke", Handle: p.revokeSessions, Operator: true})
+			section.Routes = append(section.Routes, web.Route{Pattern: "POST " + p.path() + "/revoke", Handle: p.revokeSessions, Subject: p.findID, Operator: true})
 		}
 	}
 	section.Routes = append(section.Routes,
@@ -59,6 +59,11 @@ func linkTo(x *pb.Identity) web.Link {
 // read returns the identity that the request's URL names.
 func (p pages) read(r *web.Request) (*pb.Identity, error) {
 	return p.Find(r.Context(), r.Admin, r.URL.Query().Get("owner"), r.URL.Query().Get("name"))
+}
+
+func (p pages) findID(r *web.Request) (string, error) {
+	x, err := p.read(r)
+	return x.GetId(), err
 }
 
 func capitalize(text string) string { return strings.ToUpper(text[:1]) + text[1:] }

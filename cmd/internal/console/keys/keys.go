@@ -9,6 +9,7 @@ import (
 	"embed"
 
 	"github.com/ashlar/ashlar/cmd/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/internal/setup/identitysetting"
 )
 
 //go:embed templates assets
@@ -19,7 +20,7 @@ var files embed.FS
 func Section() web.Section {
 	return web.Section{Files: files, Routes: []web.Route{
 		{Pattern: "GET /keys", Handle: listKeys, Operator: true},
-		{Pattern: "POST /keys", Handle: createKey, Operator: true},
+		{Pattern: "POST /keys", Handle: createKey, Subject: findUserID, Operator: true},
 		{Pattern: "GET /keys/view", Handle: showKey, Operator: true},
 		{Pattern: "POST /keys/edit", Handle: editKey, Operator: true},
 		{Pattern: "POST /keys/rotate", Handle: rotateKey, Operator: true},
@@ -28,4 +29,14 @@ func Section() web.Section {
 		{Pattern: "POST /my-keys", Handle: forPeople(createOwnKey)},
 		{Pattern: "POST /my-keys/revoke", Handle: forPeople(revokeOwnKey)},
 	}}
+}
+
+// findUserID returns the id of the user for whom a key is to be created, or "" for a key without a user.
+func findUserID(r *web.Request) (string, error) {
+	name := readTrimmed(r, "user")
+	if name == "" {
+		return "", nil
+	}
+	user, err := identitysetting.Users.Find(r.Context(), r.Admin, readTrimmed(r, "owner"), name)
+	return user.GetId(), err
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/internal/report"
+	"github.com/ashlar/ashlar/cmd/internal/setup/identitysetting"
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -30,9 +32,22 @@ func Section() web.Section {
 		{Pattern: "GET /load/slow", Handle: slow.show, Operator: true},
 		{Pattern: "GET /load/quotas", Handle: listQuotas, Operator: true},
 		{Pattern: "GET /load/rates", Handle: listRates, Operator: true},
-		{Pattern: "GET /load/limit", Handle: showLimit, Operator: true},
-		{Pattern: "POST /load/limit", Handle: saveLimit, Operator: true},
+		{Pattern: "GET /load/limit", Handle: showLimit, Subject: findUserID, Operator: true},
+		{Pattern: "POST /load/limit", Handle: saveLimit, Subject: findUserID, Operator: true},
 	}}
+}
+
+// findUserID returns the id of the user whose limit the request names, or "" for the limit of an owner or a key.
+func findUserID(r *web.Request) (string, error) {
+	if r.FormValue("scope") != identities.ScopeUser {
+		return "", nil
+	}
+	s, _, err := readSubject(r)
+	if err != nil {
+		return "", err
+	}
+	user, err := identitysetting.Users.Find(r.Context(), r.Admin, s.Owner, s.Name)
+	return user.GetId(), err
 }
 
 func renderTab(r *web.Request, file, lead string, view any) error {

@@ -15,6 +15,7 @@
 //     nothing after its tokens have expired unless it renews them (renew.go).
 //   - GET changes nothing, and other methods are served only for requests from the console's own pages. The one
 //     exception is the OIDC callback, which only the browser that began the sign-in can complete.
+//   - A form changes only the bucket or identity that its page has shown, and never a later one of that name (shown.go).
 //   - Scripts and styles come only from the embedded assets. Stored bytes are served only after [Request.Sandbox].
 //   - A cluster without TLS does not verify access keys, so for such a cluster the console accepts only its own
 //     configured key ([Config.OwnKey]).

@@ -133,7 +133,7 @@ func (r *Request) render(status int, t *template.Template, p Page) error {
 	if err := t.ExecuteTemplate(&text, "layout", l); err != nil {
 		return err
 	}
-	return r.write(status, "text/html; charset=utf-8", text.Bytes())
+	return r.write(status, "text/html; charset=utf-8", r.addShown(text.Bytes()))
 }
 
 func listPlaces(who Identity, current string) (places []place) {

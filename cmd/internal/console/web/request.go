@@ -65,6 +65,8 @@ type Request struct {
 	// delegate is nil if Client acts as itself.
 	delegate client.Delegate
 	limit    *ratelimit.Request
+	// shown is the id of the route's subject, or "".
+	shown string
 }
 
 // SignInContext is the context for calls of r.Client that outlast the HTTP request. It is canceled when the browser

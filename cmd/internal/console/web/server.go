@@ -52,6 +52,9 @@ type Route struct {
 	Pattern string
 	// Handle serves the request. Its error becomes a page, or the alert in a form.
 	Handle func(*Request) error
+	// Subject returns the id of what the request names, if another one can get that name later (shown.go). A route
+	// with {bucket} needs none.
+	Subject func(*Request) (id string, err error)
 	// Operator restricts the route to cluster administrators. The metaservers would refuse other users too; this check
 	// gives them an explanation.
 	Operator bool
@@ -311,6 +314,9 @@ func (s *Server) handle(r *Request, route Route) error {
 		if err := s.delegateToBrowser(r); err != nil {
 			return err
 		}
+	}
+	if err := r.checkShown(route); err != nil {
+		return err
 	}
 	if route.Stream {
 		return s.limitTransfer(r, route.Handle)

@@ -69,6 +69,7 @@ export class Transfer {
   // trouble is why the transfer waits to try again.
   trouble = "";
   #id = crypto.getRandomValues(new BigUint64Array(2)).join("-");
+  #shown = document.querySelector("input[name=shown]")?.value ?? ""; // the id of the bucket
   #stop;
 
   constructor(url, name, file) {
@@ -86,7 +87,7 @@ export class Transfer {
       const offset = this.received;
       const part = this.file.slice(offset, offset + partSize);
       try {
-        const url = `${this.url}?${this.#query({ offset, type: this.file.type, replaces: this.replaces })}`;
+        const url = `${this.url}?${this.#query({ offset, type: this.file.type, replaces: this.replaces, shown: this.#shown })}`;
         const resp = await sendPart(url, part, signal, (bytes) => {
           this.sent = offset + bytes;
           onChange();
