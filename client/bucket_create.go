@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"iter"
 	"strings"
 
@@ -36,24 +35,16 @@ func (s BucketState) String() string {
 	return strings.ToLower(strings.TrimPrefix(pb.BucketState(s).String(), "BUCKET_STATE_"))
 }
 
-// CreateBucket makes a bucket that exists even without objects, together with its settings. Only the trash, the erasure code
-// and the replication factor follow in a second step. It fails with ErrBucketExists if the bucket exists in any state.
+// CreateBucket makes a bucket that exists even without objects, together with its settings. If one of them is refused,
+// the bucket is not created. It fails with ErrBucketExists if the bucket exists in any state.
 func (c *Client) CreateBucket(ctx context.Context, bucket string, settings BucketChange) (Bucket, error) {
-	q, fields, err := settings.split(bucket)
+	storage, fields, err := settings.split(bucket)
 	if err != nil {
 		return Bucket{}, err
 	}
-	b, err := c.changeBucket(ctx, protocol.PathBucketCreate, fields, func(call *pb.Call) rpc.Message {
-		return &pb.BucketCreateRequest{Call: call, Bucket: bucket, Change: fields, AcceptWiderAccess: settings.AcceptWiderAccess}
+	return c.changeWhole(ctx, protocol.PathBucketCreate, storage, func(call *pb.Call, storage *pb.BucketSetRequest) rpc.Message {
+		return &pb.BucketCreateRequest{Call: call, Bucket: bucket, Change: fields, Storage: storage, AcceptWiderAccess: settings.AcceptWiderAccess}
 	})
-	if err != nil || q == nil {
-		return b, err
-	}
-	set, err := c.sendBucketSet(ctx, q)
-	if err != nil {
-		return b, fmt.Errorf("bucket %s was created, but its trash, replication factor or erasure code are still to be set: %w", bucket, err)
-	}
-	return set, nil
 }
 
 // DeleteBucket deletes a bucket with its owner and its S3 settings. It fails with ErrBucketNotEmpty or
@@ -69,12 +60,12 @@ func (c *Client) DeleteBucket(ctx context.Context, bucket string, opts ...Option
 	if err != nil {
 		return Bucket{}, err
 	}
-	return c.changeBucket(ctx, protocol.PathBucketDelete, nil, func(call *pb.Call) rpc.Message {
+	return c.changeBucket(ctx, protocol.PathBucketDelete, func(call *pb.Call) rpc.Message {
 		return &pb.BucketDeleteRequest{Call: call, Bucket: bucket, Created: o.ifVersion}
 	})
 }
 
-func (c *Client) changeBucket(ctx context.Context, path string, fields *pb.BucketChange, build func(*pb.Call) rpc.Message) (Bucket, error) {
+func (c *Client) changeBucket(ctx context.Context, path string, build func(*pb.Call) rpc.Message) (Bucket, error) {
 	var ans pb.BucketChangeAnswer
 	err := c.mutate(ctx, path, build, &ans)
 	b := bucketFromWire(ans.GetBucket())

@@ -16,7 +16,7 @@ func (c *Client) RollBackWebsite(ctx context.Context, bucket string) (Bucket, er
 		return Bucket{}, err
 	}
 	change := &pb.BucketChange{WebsiteSwitch: &pb.WebsiteSwitch{Back: true}}
-	return c.changeBucket(ctx, protocol.PathBucketUpdate, change, func(call *pb.Call) rpc.Message {
+	return c.changeBucket(ctx, protocol.PathBucketUpdate, func(call *pb.Call) rpc.Message {
 		return &pb.BucketUpdateRequest{Call: call, Bucket: bucket, Change: change}
 	})
 }

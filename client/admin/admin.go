@@ -19,6 +19,7 @@ import (
 	"context"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -142,7 +143,11 @@ func (a *Client) SetRedundancy(ctx context.Context, q *pb.ClusterSetRequest) (*p
 
 // PlanRedundancy is [client.Client.PlanRedundancy] for the cluster's replication factor.
 func (a *Client) PlanRedundancy(ctx context.Context, q *pb.ClusterSetRequest) (*pb.RedundancyPlan, error) {
-	return call[pb.RedundancyPlan](ctx, a, protocol.PathRedundancyPlan, &pb.RedundancyPlanRequest{Cluster: q})
+	plan, err := call[pb.RedundancyPlan](ctx, a, protocol.PathRedundancyPlan, &pb.RedundancyPlanRequest{Cluster: q})
+	if protocol.KindOf(err) == protocol.NotFound {
+		return nil, featurelevel.RefuseWithoutPlan()
+	}
+	return plan, err
 }
 
 // Plan shows what the changes would do to the layout. Without changes, it shows what a

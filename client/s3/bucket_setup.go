@@ -16,6 +16,8 @@ import (
 type Bucket struct {
 	gateway *Gateway
 	name    string
+	// draft is set by Draft.
+	draft *client.BucketChange
 }
 
 // CheckBucketName returns InvalidArgument unless S3 clients can use a bucket with this name.
@@ -34,7 +36,13 @@ func OpenBucket(c *client.Client, name string) (*Bucket, error) {
 	if err := CheckBucketName(name); err != nil {
 		return nil, err
 	}
-	return &Bucket{newGateway(Config{Client: c}), name}, nil
+	return &Bucket{gateway: newGateway(Config{Client: c}), name: name}, nil
+}
+
+// Draft returns the same bucket, but its Set methods only add to change. Pass that to Change or CreateWith, so that all
+// settings change together.
+func (b *Bucket) Draft(change *client.BucketChange) *Bucket {
+	return &Bucket{gateway: b.gateway, name: b.name, draft: change}
 }
 
 // CreatedBuckets iterates over the buckets that exist even without objects, in the order of their names. An error
@@ -56,24 +64,40 @@ func (b *Bucket) IsCreated(ctx context.Context) (bool, error) {
 }
 
 // Create does what CreateBucket does. It is no error if the bucket exists.
-func (b *Bucket) Create(ctx context.Context) error {
+func (b *Bucket) Create(ctx context.Context) error { return b.CreateWith(ctx, client.BucketChange{}) }
+
+// CreateWith creates the bucket together with its settings. If it exists, it gets these settings.
+func (b *Bucket) CreateWith(ctx context.Context, settings client.BucketChange) error {
 	row, err := b.gateway.describeBucket(ctx, b.name)
 	switch {
 	case err != nil:
 	case row.State == client.BucketAbsent:
-		err = b.gateway.createBucket(ctx, row, client.BucketChange{})
+		err = b.gateway.createBucket(ctx, row, settings)
+		if err == nil {
+			return nil
+		}
 	default:
 		_, err = b.gateway.keepBucket(ctx, row)
 	}
-	if errors.Is(err, client.ErrBucketExists) {
+	if err != nil && !errors.Is(err, client.ErrBucketExists) {
+		return err
+	}
+	if settings == (client.BucketChange{}) {
 		return nil
 	}
-	return err
+	return b.Change(ctx, settings)
 }
 
 // Change is like Client.SetBucket, but waits for some seconds if the cluster has yet to adopt the bucket.
 func (b *Bucket) Change(ctx context.Context, change client.BucketChange) error {
-	return b.change(ctx, func(client.Bucket) (client.BucketChange, error) { return change, nil })
+	row, err := b.gateway.describeBucket(ctx, b.name)
+	if err != nil {
+		return err
+	}
+	if row.State == client.BucketAbsent {
+		return protocol.Errorf(protocol.NotFound, "there is no bucket %s", b.name)
+	}
+	return b.gateway.changeBucket(ctx, b.name, change)
 }
 
 // loadSetting reads one setting of a bucket. It returns the zero value if the setting or the bucket does not exist.
@@ -94,22 +118,15 @@ func save[T any](ctx context.Context, b *Bucket, s bucketSetting[T], v T, isDefa
 			return asInvalid(err)
 		}
 	}
-	return b.Change(ctx, withSettings(setting))
+	return b.store(ctx, setting)
 }
 
-func (b *Bucket) change(ctx context.Context, build func(client.Bucket) (client.BucketChange, error)) error {
-	row, err := b.gateway.describeBucket(ctx, b.name)
-	if err != nil {
-		return err
+func (b *Bucket) store(ctx context.Context, setting client.Setting) error {
+	if b.draft == nil {
+		return b.Change(ctx, withSettings(setting))
 	}
-	if row.State == client.BucketAbsent {
-		return protocol.Errorf(protocol.NotFound, "there is no bucket %s", b.name)
-	}
-	change, err := build(row)
-	if err != nil {
-		return asInvalid(err)
-	}
-	return b.gateway.changeBucket(ctx, b.name, change)
+	b.draft.AddSetting(setting)
+	return nil
 }
 
 // Tags are the tags of a bucket by their keys.
@@ -193,11 +210,19 @@ func (b *Bucket) ACL(ctx context.Context) (ACL, error) {
 // SetACL replaces the bucket's access control list. A public list has no effect while public access is blocked, or
 // in a gateway without AllowPublic.
 func (b *Bucket) SetACL(ctx context.Context, name ACL) error {
-	return b.change(ctx, func(row client.Bucket) (client.BucketChange, error) {
-		owner := ownerOfBucket(row)
-		acl, err := cannedACL(string(name), owner, owner)
-		return withSettings(aclSetting(acl, owner)), err
-	})
+	row, err := b.gateway.describeBucket(ctx, b.name)
+	if err != nil {
+		return err
+	}
+	if b.draft != nil && b.draft.Owner != nil {
+		row.Owner = *b.draft.Owner
+	}
+	owner := ownerOfBucket(row)
+	acl, err := cannedACL(string(name), owner, owner)
+	if err != nil {
+		return asInvalid(err)
+	}
+	return b.store(ctx, aclSetting(acl, owner))
 }
 
 // PublicAccessBlock has the four switches of S3 that keep a bucket private.

@@ -16,38 +16,37 @@ func (a *API) redundancyPlan(ctx context.Context, q *pb.RedundancyPlanRequest) (
 	case (q.GetBucket() == nil) == (q.GetCluster() == nil):
 		return nil, protocol.Errorf(protocol.InvalidArgument, "a plan must be for either a bucket or the cluster")
 	case q.GetCluster() != nil:
-		return a.planWithSpace(ctx, func(p *space.Planner) (*pb.RedundancyPlan, error) { return p.PlanCluster(q.GetCluster()) })
+		return planWithSpace(ctx, a, func(p *space.Planner) (*pb.RedundancyPlan, error) { return p.PlanCluster(q.GetCluster()) })
 	}
 	cmd, _, err := a.preparePutBucket(ctx, q.GetBucket())
 	if err != nil {
 		return nil, err
 	}
-	return a.planWithSpace(ctx, func(p *space.Planner) (*pb.RedundancyPlan, error) { return p.PlanBucket(cmd) })
+	return planWithSpace(ctx, a, func(p *space.Planner) (*pb.RedundancyPlan, error) { return p.PlanBucket(cmd) })
 }
 
-// approveRedundancy refuses a command that its plan refuses.
-func (a *API) approveRedundancy(ctx context.Context, cmd *record.PutBucket) error {
-	_, err := a.planWithSpace(ctx, func(p *space.Planner) (*pb.RedundancyPlan, error) {
+// approveRedundancy refuses a command that its plan refuses, and says whether its conversion may weaken objects.
+func (a *API) approveRedundancy(ctx context.Context, cmd *record.PutBucket) (mayWeaken bool, err error) {
+	return planWithSpace(ctx, a, func(p *space.Planner) (bool, error) {
 		plan, err := p.PlanBucket(cmd)
 		if err == nil && cmd.MayWeaken && plan.MoreBytes == 0 && !cmd.Convert {
 			// The consent is for objects that have kept more copies from an earlier setting.
 			err = p.CheckLowering()
 		}
-		cmd.MayWeaken = cmd.MayWeaken || plan.GetText() != "" && p.IsOnEveryNode(cmd)
-		return plan, err
+		goesToEveryNode := plan.GetText() != "" && p.IsOnEveryNode(cmd)
+		return cmd.MayWeaken || goesToEveryNode, err
 	})
-	return err
 }
 
-func (a *API) planWithSpace(ctx context.Context, plan func(*space.Planner) (*pb.RedundancyPlan, error)) (*pb.RedundancyPlan, error) {
+func planWithSpace[A any](ctx context.Context, a *API, plan func(*space.Planner) (A, error)) (none A, _ error) {
 	if a.cfg.Group().Leader != a.cfg.Self {
-		return nil, protocol.Errorf(protocol.NotLeader, "only the leader knows the free space")
+		return none, protocol.Errorf(protocol.NotLeader, "only the leader knows the free space")
 	}
 	disksOf := func(node uint32) []*pb.DiskStatus { return a.cfg.Observed(protocol.NodeID(node)).Disks }
-	return read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, struct{}{}, func(r state.Reader, _ struct{}) (*pb.RedundancyPlan, error) {
+	return read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, struct{}{}, func(r state.Reader, _ struct{}) (A, error) {
 		planner, err := space.NewPlanner(r, disksOf)
 		if err != nil {
-			return nil, err
+			return none, err
 		}
 		return plan(planner)
 	})

@@ -22,6 +22,12 @@ func TestChooseCode(t *testing.T) {
 		}}})
 	}
 	a := New(Config{Log: log, Group: func() Group { return Group{} }, Metrics: NewMetrics(prometheus.NewRegistry())})
+	placing, err := read(t.Context(), a, pb.Level_LEVEL_LINEARIZABLE, nil, struct{}{}, func(r state.Reader, _ struct{}) (*state.Placing, error) {
+		return state.ReadPlacing(r)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
 	const twoThree = 2<<8 | 3
 	auto, certain := &pb.BucketSetRequest{AutoCode: true}, &pb.BucketSetRequest{Code: new(uint32(twoThree))}
 	for _, c := range []struct {
@@ -36,7 +42,7 @@ func TestChooseCode(t *testing.T) {
 		{"for the cluster's one copy", auto, nil, "no erasure code survives as much as a replication factor of 1 in less space"},
 		{"a certain one", certain, nil, "2+3"},
 	} {
-		code, err := a.chooseCode(t.Context(), c.q, c.present)
+		code, err := placing.ChooseCode(c.present, c.q)
 		got := protocol.Code(code).String()
 		if err != nil {
 			got = err.Error()

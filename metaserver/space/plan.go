@@ -65,7 +65,7 @@ func (p *Planner) PlanBucket(q *record.PutBucket) (*pb.RedundancyPlan, error) {
 		}
 	}
 	plan := p.plan(c)
-	if Weakens(plan) && row.ObjectLock {
+	if plan.Weakens() && row.ObjectLock {
 		plan.Text += ". Locked versions keep their redundancy"
 	}
 	waitsWithFewerCopies := q.Code != 0 && !q.CodeWrites && clusters < state.WorthOf(q.Code)
@@ -77,11 +77,11 @@ func (p *Planner) PlanBucket(q *record.PutBucket) (*pb.RedundancyPlan, error) {
 	if plan.Text != "" && waitsWithFewerCopies {
 		plan.Text += fmt.Sprintf(". New objects have %s until they are coded, unless --code-writes is on", text.Count(clusters, "copy"))
 	}
-	if !Weakens(plan) && c.countSurvived(max(strongest, 1)) > c.countSurvived(c.after) {
+	if !plan.Weakens() && c.countSurvived(max(strongest, 1)) > c.countSurvived(c.after) {
 		plan.Text = cmp.Or(plan.Text, c.subject+" has "+nameOf(c.after)) +
 			". Some objects still have " + nameOf(strongest) + " from an earlier setting, which only --accept-less-redundancy changes"
 	}
-	if Weakens(plan) && row.Code == 0 && q.Code == 0 {
+	if plan.Weakens() && row.Code == 0 && q.Code == 0 {
 		if err := p.CheckLowering(); err != nil {
 			return nil, err
 		}
@@ -125,7 +125,7 @@ func (p *Planner) PlanCluster(q *pb.ClusterSetRequest) (*pb.RedundancyPlan, erro
 		return &pb.RedundancyPlan{}, err
 	}
 	plan := p.plan(c)
-	if Weakens(plan) && p.cluster.Locks.GetBuckets() > 0 {
+	if plan.Weakens() && p.cluster.Locks.GetBuckets() > 0 {
 		plan.Text += ". Object lock allows it only after `ashlar cluster last-resort`"
 	}
 	return plan, judge(plan, q.AcceptLessRedundancy)
@@ -140,12 +140,9 @@ func (p *Planner) changeCluster(after uint32, joining []uint32) change {
 	}
 }
 
-// Weakens reports whether existing data survives fewer failures after the change.
-func Weakens(plan *pb.RedundancyPlan) bool { return plan.GetSurvivesAfter() < plan.GetSurvivesBefore() }
-
 func judge(plan *pb.RedundancyPlan, hasConsent bool) error {
 	switch more := float64(plan.MoreBytes); {
-	case Weakens(plan) && !hasConsent:
+	case plan.Weakens() && !hasConsent:
 		return protocol.Errorf(protocol.PreconditionFailed, "%s. To accept that it survives less, add --accept-less-redundancy", plan.Text)
 	case plan.LackingBytes > 0 && more > estimateError*(more-float64(plan.LackingBytes)):
 		return protocol.Errorf(protocol.Full, "%s. Add disks or delete objects first", plan.Text)

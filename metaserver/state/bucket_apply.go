@@ -29,10 +29,12 @@ func validateDeleteBucket(q *pb.BucketDeleteRequest) error {
 
 func (f *request) addCreateBucket(q *pb.BucketCreateRequest) {
 	f.addNumber(140).addText(q.Bucket).addBucketChange(q.Change)
+	f.addStorage(q.Storage)
 }
 
 func (f *request) addUpdateBucket(q *pb.BucketUpdateRequest) {
 	f.addNumber(141).addText(q.Bucket).addFlag(q.IfVersion != nil).addVersion(q.IfVersion).addBucketChange(q.Change)
+	f.addStorage(q.Storage)
 }
 
 func (f *request) addDeleteBucket(q *pb.BucketDeleteRequest) {
@@ -45,7 +47,18 @@ func (a *applier) createBucket(q *pb.BucketCreateRequest) *record.Result {
 	if err != nil {
 		return a.refuseWith(err)
 	}
-	a.storeNewBucket(q.Bucket, row, q.Change, append(changed, a.giveDefaultCode(q.Bucket, row)...))
+	changed = append(changed, a.giveDefaultCode(q.Bucket, row)...)
+	storage, err := a.draftStorage(q.Bucket, row, q.Storage)
+	if err != nil {
+		return a.refuseWith(err)
+	}
+	if storage == nil && row.CodeByDefault { // Otherwise storeStorage registers the code that remains.
+		a.addCode(&record.PutBucket{Code: row.Code})
+	}
+	a.storeNewBucket(q.Bucket, row, q.Change, changed)
+	if storage != nil {
+		return a.storeStorage(row, storage)
+	}
 	return a.resultWithBucket(q.Bucket, false)
 }
 
@@ -97,10 +110,17 @@ func (a *applier) updateBucket(q *pb.BucketUpdateRequest) *record.Result {
 	if err != nil {
 		return a.refuseWith(err)
 	}
+	storage, err := a.draftStorage(q.Bucket, row, q.Storage)
+	if err != nil {
+		return a.refuseWith(err)
+	}
 	a.keepAdoption(q.Bucket, row)
 	if len(changed) > 0 {
 		a.storeChange(q.Bucket, row, q.Change)
 		a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_BUCKET_CHANGED, Bucket: q.Bucket, Changed: changed})
+	}
+	if storage != nil {
+		return a.storeStorage(row, storage)
 	}
 	return a.resultWithBucket(q.Bucket, false)
 }

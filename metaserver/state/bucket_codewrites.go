@@ -67,7 +67,7 @@ func (a *applier) setNewBuckets(q *pb.NewBuckets) *record.Result {
 
 // giveDefaultCode gives a new bucket the cluster's default erasure code, and describes the change for the audit log. An
 // operator's setting for the bucket's name takes precedence. If the code does not fit the nodes, the bucket is
-// replicated.
+// replicated. It changes only row, so the caller must register the code.
 func (a *applier) giveDefaultCode(bucket string, row *record.Bucket) (changed []string) {
 	dropDefaultCode(row)
 	asked := a.cluster.NewBuckets
@@ -82,7 +82,6 @@ func (a *applier) giveDefaultCode(bucket string, row *record.Bucket) (changed []
 	if code == 0 || a.guardCode(row, q) != nil {
 		return nil
 	}
-	a.addCode(q)
 	row.Code, row.CodeWrites, row.CodeByDefault = q.Code, true, true
 	return []string{"erasure code " + code.String() + " at write time"}
 }

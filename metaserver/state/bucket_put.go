@@ -11,16 +11,23 @@ import (
 func callOfPutBucket(q *record.PutBucket) *pb.Call { return q.Asked.GetCall() }
 
 func (f *request) addPutBucket(q *record.PutBucket) {
-	asked := q.Asked
-	f.addNumber(9).addText(asked.Bucket).addFlag(asked.IfVersion != nil).addVersion(asked.IfVersion).
-		addFlag(asked.TrashKeepMs != nil).addNumber(asked.GetTrashKeepMs()).
-		addFlag(asked.Redundancy != nil).addNumber(uint64(asked.GetRedundancy())).
-		addFlag(asked.Code != nil).addNumber(uint64(asked.GetCode())).addFlag(asked.AutoCode).addFlag(asked.AcceptZoneLoss)
-	if asked.CodeWrites != nil {
-		f.addNumber(340).addFlag(*asked.CodeWrites)
-	}
-	if asked.AcceptLessRedundancy {
+	f.addStorage(q.Asked)
+	if q.Asked.AcceptLessRedundancy {
 		f.addNumber(1440)
+	}
+}
+
+// addStorage leaves out the consent, because the leader may add it, and may decide differently in a retry.
+func (f *request) addStorage(q *pb.BucketSetRequest) {
+	if q == nil {
+		return
+	}
+	f.addNumber(9).addText(q.Bucket).addFlag(q.IfVersion != nil).addVersion(q.IfVersion).
+		addFlag(q.TrashKeepMs != nil).addNumber(q.GetTrashKeepMs()).
+		addFlag(q.Redundancy != nil).addNumber(uint64(q.GetRedundancy())).
+		addFlag(q.Code != nil).addNumber(uint64(q.GetCode())).addFlag(q.AutoCode).addFlag(q.AcceptZoneLoss)
+	if q.CodeWrites != nil {
+		f.addNumber(340).addFlag(*q.CodeWrites)
 	}
 }
 
@@ -44,6 +51,11 @@ func (a *applier) putBucket(q *record.PutBucket) *record.Result {
 	if err := cmp.Or(a.checkBucketVersion(row, q.IfVersion), a.guardCode(row, q)); err != nil {
 		return a.refuseWith(err)
 	}
+	return a.storeStorage(row, q)
+}
+
+// storeStorage applies a command that can no longer be refused.
+func (a *applier) storeStorage(row *record.Bucket, q *record.PutBucket) *record.Result {
 	changes := []*pb.AuditSetting{
 		{Name: "trash_keep_ms", Before: row.TrashKeepMs, After: q.TrashKeepMs},
 		{Name: "redundancy", Before: uint64(row.Redundancy), After: uint64(q.Redundancy)},

@@ -48,11 +48,11 @@ var commands = []command{
 	},
 	&kind[pb.BucketCreateRequest]{
 		name: "create-bucket", level: 3, body: (*record.Command).GetCreateBucket, validate: validateCreateBucket, apply: (*applier).createBucket,
-		call: (*pb.BucketCreateRequest).GetCall, request: (*request).addCreateBucket, rows: func(*pb.BucketCreateRequest) int { return rowsOfBucket },
+		call: (*pb.BucketCreateRequest).GetCall, request: (*request).addCreateBucket, rows: rowsOfBucketChange[*pb.BucketCreateRequest],
 	},
 	&kind[pb.BucketUpdateRequest]{
 		name: "update-bucket", level: 3, body: (*record.Command).GetUpdateBucket, validate: validateUpdateBucket, apply: (*applier).updateBucket,
-		call: (*pb.BucketUpdateRequest).GetCall, request: (*request).addUpdateBucket, rows: func(*pb.BucketUpdateRequest) int { return rowsOfBucket },
+		call: (*pb.BucketUpdateRequest).GetCall, request: (*request).addUpdateBucket, rows: rowsOfBucketChange[*pb.BucketUpdateRequest],
 	},
 	&kind[pb.BucketDeleteRequest]{
 		name: "delete-bucket", level: 3, body: (*record.Command).GetDeleteBucket, validate: validateDeleteBucket, apply: (*applier).deleteBucket,

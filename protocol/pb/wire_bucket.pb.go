@@ -1057,8 +1057,10 @@ type BucketCreateRequest struct {
 	Change *BucketChange          `protobuf:"bytes,3,opt,name=change,proto3" json:"change,omitempty"`
 	// With change.shows: publish even if somebody can then read objects that they cannot read in the snapshot's bucket.
 	AcceptWiderAccess bool `protobuf:"varint,4,opt,name=accept_wider_access,json=acceptWiderAccess,proto3" json:"accept_wider_access,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// From feature level 11 on: the trash, replication factor and erasure code. Its bucket, call and if_version are ignored.
+	Storage       *BucketSetRequest `protobuf:"bytes,1470,opt,name=storage,proto3" json:"storage,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BucketCreateRequest) Reset() {
@@ -1117,6 +1119,13 @@ func (x *BucketCreateRequest) GetAcceptWiderAccess() bool {
 		return x.AcceptWiderAccess
 	}
 	return false
+}
+
+func (x *BucketCreateRequest) GetStorage() *BucketSetRequest {
+	if x != nil {
+		return x.Storage
+	}
+	return nil
 }
 
 // BucketForkRequest creates to_bucket, and starts a job that gives it the objects of bucket. Its response is CopyPrefixAnswer.
@@ -1233,7 +1242,9 @@ type BucketUpdateRequest struct {
 	Bucket string                 `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	Change *BucketChange          `protobuf:"bytes,3,opt,name=change,proto3" json:"change,omitempty"`
 	// As in BucketSetRequest.
-	IfVersion     *Version `protobuf:"bytes,4,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
+	IfVersion *Version `protobuf:"bytes,4,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
+	// As in BucketCreateRequest.
+	Storage       *BucketSetRequest `protobuf:"bytes,1470,opt,name=storage,proto3" json:"storage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1292,6 +1303,13 @@ func (x *BucketUpdateRequest) GetChange() *BucketChange {
 func (x *BucketUpdateRequest) GetIfVersion() *Version {
 	if x != nil {
 		return x.IfVersion
+	}
+	return nil
+}
+
+func (x *BucketUpdateRequest) GetStorage() *BucketSetRequest {
+	if x != nil {
+		return x.Storage
 	}
 	return nil
 }
@@ -2243,12 +2261,13 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\r_feed_keep_msB\r\n" +
 	"\v_block_sizeB\x11\n" +
 	"\x0f_cut_by_contentB\x0e\n" +
-	"\f_compression\"\xb3\x01\n" +
+	"\f_compression\"\xeb\x01\n" +
 	"\x13BucketCreateRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12/\n" +
 	"\x06change\x18\x03 \x01(\v2\x17.ashlar.v1.BucketChangeR\x06change\x12.\n" +
-	"\x13accept_wider_access\x18\x04 \x01(\bR\x11acceptWiderAccess\"\xad\x02\n" +
+	"\x13accept_wider_access\x18\x04 \x01(\bR\x11acceptWiderAccess\x126\n" +
+	"\astorage\x18\xbe\v \x01(\v2\x1b.ashlar.v1.BucketSetRequestR\astorage\"\xad\x02\n" +
 	"\x11BucketForkRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\"\n" +
@@ -2257,13 +2276,14 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\x05owner\x18\x05 \x01(\tR\x05owner\x12/\n" +
 	"\x13accept_wider_access\x18\xa8\x05 \x01(\bR\x11acceptWiderAccess\x12\x1c\n" +
 	"\tno_policy\x18\xa9\x05 \x01(\bR\bnoPolicy\x125\n" +
-	"\bsettings\x18\xaa\x05 \x03(\v2\x18.ashlar.v1.BucketSettingR\bsettings\"\xb6\x01\n" +
+	"\bsettings\x18\xaa\x05 \x03(\v2\x18.ashlar.v1.BucketSettingR\bsettings\"\xee\x01\n" +
 	"\x13BucketUpdateRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12/\n" +
 	"\x06change\x18\x03 \x01(\v2\x17.ashlar.v1.BucketChangeR\x06change\x121\n" +
 	"\n" +
-	"if_version\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\"\x80\x01\n" +
+	"if_version\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\x126\n" +
+	"\astorage\x18\xbe\v \x01(\v2\x1b.ashlar.v1.BucketSetRequestR\astorage\"\x80\x01\n" +
 	"\x13BucketDeleteRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12,\n" +
@@ -2457,42 +2477,44 @@ var file_wire_bucket_proto_depIdxs = []int32{
 	30, // 23: ashlar.v1.BucketChange.compression:type_name -> ashlar.v1.Compression
 	32, // 24: ashlar.v1.BucketCreateRequest.call:type_name -> ashlar.v1.Call
 	10, // 25: ashlar.v1.BucketCreateRequest.change:type_name -> ashlar.v1.BucketChange
-	32, // 26: ashlar.v1.BucketForkRequest.call:type_name -> ashlar.v1.Call
-	25, // 27: ashlar.v1.BucketForkRequest.at:type_name -> ashlar.v1.Version
-	9,  // 28: ashlar.v1.BucketForkRequest.settings:type_name -> ashlar.v1.BucketSetting
-	32, // 29: ashlar.v1.BucketUpdateRequest.call:type_name -> ashlar.v1.Call
-	10, // 30: ashlar.v1.BucketUpdateRequest.change:type_name -> ashlar.v1.BucketChange
-	25, // 31: ashlar.v1.BucketUpdateRequest.if_version:type_name -> ashlar.v1.Version
-	32, // 32: ashlar.v1.BucketDeleteRequest.call:type_name -> ashlar.v1.Call
-	25, // 33: ashlar.v1.BucketDeleteRequest.created:type_name -> ashlar.v1.Version
-	4,  // 34: ashlar.v1.BucketChangeAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	25, // 35: ashlar.v1.BucketChangeAnswer.version:type_name -> ashlar.v1.Version
-	3,  // 36: ashlar.v1.BucketAdoptRequest.step:type_name -> ashlar.v1.BucketAdoptRequest.Step
-	17, // 37: ashlar.v1.BucketAdoptRequest.items:type_name -> ashlar.v1.AdoptItem
-	25, // 38: ashlar.v1.AdoptItem.source_version:type_name -> ashlar.v1.Version
-	9,  // 39: ashlar.v1.AdoptItem.setting:type_name -> ashlar.v1.BucketSetting
-	25, // 40: ashlar.v1.AdoptItem.origin:type_name -> ashlar.v1.Version
-	33, // 41: ashlar.v1.AdoptItem.change:type_name -> ashlar.v1.AttributeChange
-	34, // 42: ashlar.v1.BucketListRequest.level:type_name -> ashlar.v1.Level
-	25, // 43: ashlar.v1.BucketListRequest.min_version:type_name -> ashlar.v1.Version
-	4,  // 44: ashlar.v1.BucketListAnswer.buckets:type_name -> ashlar.v1.BucketInfo
-	25, // 45: ashlar.v1.BucketListAnswer.version:type_name -> ashlar.v1.Version
-	25, // 46: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
-	32, // 47: ashlar.v1.BucketSetRequest.call:type_name -> ashlar.v1.Call
-	4,  // 48: ashlar.v1.BucketSetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	25, // 49: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
-	34, // 50: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
-	25, // 51: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
-	2,  // 52: ashlar.v1.BucketGetRequest.settings:type_name -> ashlar.v1.SettingKind
-	4,  // 53: ashlar.v1.BucketGetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	25, // 54: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
-	25, // 55: ashlar.v1.BucketGetAnswer.replica_version:type_name -> ashlar.v1.Version
-	24, // 56: ashlar.v1.BucketGetAnswer.lifecycle_clocks:type_name -> ashlar.v1.LifecycleClocks
-	57, // [57:57] is the sub-list for method output_type
-	57, // [57:57] is the sub-list for method input_type
-	57, // [57:57] is the sub-list for extension type_name
-	57, // [57:57] is the sub-list for extension extendee
-	0,  // [0:57] is the sub-list for field type_name
+	20, // 26: ashlar.v1.BucketCreateRequest.storage:type_name -> ashlar.v1.BucketSetRequest
+	32, // 27: ashlar.v1.BucketForkRequest.call:type_name -> ashlar.v1.Call
+	25, // 28: ashlar.v1.BucketForkRequest.at:type_name -> ashlar.v1.Version
+	9,  // 29: ashlar.v1.BucketForkRequest.settings:type_name -> ashlar.v1.BucketSetting
+	32, // 30: ashlar.v1.BucketUpdateRequest.call:type_name -> ashlar.v1.Call
+	10, // 31: ashlar.v1.BucketUpdateRequest.change:type_name -> ashlar.v1.BucketChange
+	25, // 32: ashlar.v1.BucketUpdateRequest.if_version:type_name -> ashlar.v1.Version
+	20, // 33: ashlar.v1.BucketUpdateRequest.storage:type_name -> ashlar.v1.BucketSetRequest
+	32, // 34: ashlar.v1.BucketDeleteRequest.call:type_name -> ashlar.v1.Call
+	25, // 35: ashlar.v1.BucketDeleteRequest.created:type_name -> ashlar.v1.Version
+	4,  // 36: ashlar.v1.BucketChangeAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	25, // 37: ashlar.v1.BucketChangeAnswer.version:type_name -> ashlar.v1.Version
+	3,  // 38: ashlar.v1.BucketAdoptRequest.step:type_name -> ashlar.v1.BucketAdoptRequest.Step
+	17, // 39: ashlar.v1.BucketAdoptRequest.items:type_name -> ashlar.v1.AdoptItem
+	25, // 40: ashlar.v1.AdoptItem.source_version:type_name -> ashlar.v1.Version
+	9,  // 41: ashlar.v1.AdoptItem.setting:type_name -> ashlar.v1.BucketSetting
+	25, // 42: ashlar.v1.AdoptItem.origin:type_name -> ashlar.v1.Version
+	33, // 43: ashlar.v1.AdoptItem.change:type_name -> ashlar.v1.AttributeChange
+	34, // 44: ashlar.v1.BucketListRequest.level:type_name -> ashlar.v1.Level
+	25, // 45: ashlar.v1.BucketListRequest.min_version:type_name -> ashlar.v1.Version
+	4,  // 46: ashlar.v1.BucketListAnswer.buckets:type_name -> ashlar.v1.BucketInfo
+	25, // 47: ashlar.v1.BucketListAnswer.version:type_name -> ashlar.v1.Version
+	25, // 48: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
+	32, // 49: ashlar.v1.BucketSetRequest.call:type_name -> ashlar.v1.Call
+	4,  // 50: ashlar.v1.BucketSetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	25, // 51: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
+	34, // 52: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
+	25, // 53: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
+	2,  // 54: ashlar.v1.BucketGetRequest.settings:type_name -> ashlar.v1.SettingKind
+	4,  // 55: ashlar.v1.BucketGetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	25, // 56: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
+	25, // 57: ashlar.v1.BucketGetAnswer.replica_version:type_name -> ashlar.v1.Version
+	24, // 58: ashlar.v1.BucketGetAnswer.lifecycle_clocks:type_name -> ashlar.v1.LifecycleClocks
+	59, // [59:59] is the sub-list for method output_type
+	59, // [59:59] is the sub-list for method input_type
+	59, // [59:59] is the sub-list for extension type_name
+	59, // [59:59] is the sub-list for extension extendee
+	0,  // [0:59] is the sub-list for field type_name
 }
 
 func init() { file_wire_bucket_proto_init() }

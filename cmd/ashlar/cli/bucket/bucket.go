@@ -54,9 +54,6 @@ func bucketCreateCommand(a *app.App) *cobra.Command {
 			}
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 				b, err := c.CreateBucket(cmd.Context(), cmdutil.BucketArgument(args), change)
-				if b.State == client.BucketCreated && errors.Is(err, client.ErrPreconditionFailed) {
-					return app.WithHint(err, "the bucket exists now, so give these settings to `ashlar bucket set "+b.Name+"`")
-				}
 				if err != nil {
 					return err
 				}

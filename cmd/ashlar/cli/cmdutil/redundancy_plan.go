@@ -1,11 +1,8 @@
 package cmdutil
 
 import (
-	"errors"
-
 	"github.com/spf13/cobra"
 
-	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -23,10 +20,6 @@ func (f *RedundancyFlags) Bind(cmd *cobra.Command) {
 func (f *RedundancyFlags) ShowPlan(a *app.App, plan func(hasConsent bool) (*pb.RedundancyPlan, error)) error {
 	p, err := plan(f.HasConsent || f.DryRun)
 	switch {
-	case errors.Is(err, client.ErrNotFound) && !f.HasConsent && !f.DryRun:
-		return nil // The leader is not upgraded yet.
-	case errors.Is(err, client.ErrNotFound):
-		return app.WithHint(err, "these flags need a leader of release 0.11 or later; upgrade the metaservers first")
 	case err != nil:
 		return err
 	case f.DryRun:
@@ -46,7 +39,7 @@ func (f *RedundancyFlags) printDryRun(a *app.App, p *pb.RedundancyPlan) error {
 		})
 	case p.GetText() == "":
 		a.Screen.Printf("the redundancy of the stored data would not change\n")
-	case p.GetSurvivesAfter() < p.GetSurvivesBefore():
+	case p.Weakens():
 		a.Screen.Printf("%s. To do that, give --accept-less-redundancy in place of --dry-run\n", p.GetText())
 	default:
 		a.Screen.Printf("%s\n", p.GetText())

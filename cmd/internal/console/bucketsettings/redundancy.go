@@ -1,8 +1,6 @@
 package bucketsettings
 
 import (
-	"errors"
-
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/internal/console/web"
 )
@@ -25,14 +23,11 @@ func (s plainSetting) reviewRedundancy(r *web.Request, change *client.BucketChan
 	}
 	accepted.AcceptLessRedundancy = true
 	plan, err := r.Client.PlanRedundancy(r.Context(), bucket, accepted)
-	switch {
-	case errors.Is(err, client.ErrNotFound): // The leader is not upgraded yet.
-		return true, nil
-	case err != nil || plan.GetText() == "":
+	if err != nil || plan.GetText() == "" {
 		return true, err
 	}
 	return false, render(r, "redundancy.html", redundancyView{
 		Bucket: bucket, Setting: s.Name, Label: s.Label, Value: s.readValue(r), Plan: plan.GetText(),
-		Weakens: plan.GetSurvivesAfter() < plan.GetSurvivesBefore(), AcceptsZoneLoss: change.AcceptZoneLoss,
+		Weakens: plan.Weakens(), AcceptsZoneLoss: change.AcceptZoneLoss,
 	})
 }

@@ -20,11 +20,12 @@ import (
 	"github.com/ashlar/ashlar/protocol/lifecycle"
 )
 
-// bucket is a bucket of the cluster, with its S3 settings.
+// bucket is a bucket of the cluster, with its S3 settings. The steps for its settings only add to draft (bucket_whole.go).
 type bucket struct {
 	*s3.Bucket
 	client *client.Client
 	name   string
+	draft  *client.BucketChange
 }
 
 // bucketSettings lists the bucket settings that a setup file may contain.
@@ -60,7 +61,9 @@ func (s plainSetting) title() string { return s.Name }
 
 func (s plainSetting) want(n node) (wanted[bucket], error) {
 	w := wanted[bucket]{name: s.Name, at: n}
+	var input string
 	change, err := expect(func(word string) (change client.BucketChange, err error) {
+		input = word
 		change, w.text, err = s.ParseField(word)
 		return change, err
 	})(n)
@@ -71,7 +74,7 @@ func (s plainSetting) want(n node) (wanted[bucket], error) {
 		}
 		return old, why, err
 	}
-	w.write = func(ctx context.Context, b bucket) error { return b.Change(ctx, change) }
+	w.write = func(_ context.Context, b bucket) error { return s.AddField(input, b.draft) }
 	return w, err
 }
 
@@ -164,19 +167,21 @@ func (w wantedBucket) plan(ctx context.Context, c *client.Client) (creation, set
 		return creation, settings, err
 	}
 	subject := Change{Kind: "bucket", Name: w.name}
+	draft := &client.BucketChange{}
+	b := bucket{opened.Draft(draft), c, w.name, draft}
 	if !created {
-		creation.add(func(ctx context.Context, _ *Result) error {
-			if err := opened.Create(ctx); err != nil {
-				return err
-			}
-			return w.undoDefaultCode(ctx, bucket{opened, c, w.name})
-		}, subject)
+		creation.add(func(ctx context.Context, _ *Result) error { return w.declineDefaultCode(ctx, b) }, subject)
 	}
-	if err = planSettings(ctx, &settings, subject, bucket{opened, c, w.name}, w.settings); err == nil {
-		err = w.planRedundancy(ctx, bucket{opened, c, w.name}, &settings)
+	if err = planSettings(ctx, &settings, subject, b, w.settings); err == nil {
+		err = w.planRedundancy(ctx, b, &settings)
 	}
 	if err == nil {
 		err = w.refuseWritesWithoutCode(ctx, c, &settings)
+	}
+	for _, steps := range [][]step{creation.steps, settings.steps} {
+		for i := range steps {
+			steps[i].bucket = &b
+		}
 	}
 	return creation, settings, err
 }

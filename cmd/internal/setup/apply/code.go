@@ -63,20 +63,13 @@ func (b wantedBucket) refuseWritesWithoutCode(ctx context.Context, c *client.Cli
 	return err
 }
 
-// undoDefaultCode turns off the erasure coding settings that a new bucket inherited from the cluster's default, if the
-// file sets them to off.
-func (b wantedBucket) undoDefaultCode(ctx context.Context, created bucket) error {
+// declineDefaultCode keeps a new bucket from getting the cluster's default erasure coding, if the file sets that to off.
+func (b wantedBucket) declineDefaultCode(ctx context.Context, created bucket) error {
 	for _, name := range []string{"code", "code-writes"} {
-		w := findWanted(b.settings, name)
-		if w.text != off {
-			continue
-		}
-		old, _, err := w.compare(ctx, created)
-		if err == nil && old != off {
-			err = w.write(ctx, created)
-		}
-		if err != nil {
-			return err
+		if w := findWanted(b.settings, name); w.text == off {
+			if err := w.write(ctx, created); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

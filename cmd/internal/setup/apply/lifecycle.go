@@ -332,12 +332,13 @@ func (b bucket) lifecycle(ctx context.Context) (lifecycle.Config, error) {
 	return rules, err
 }
 
-func (b bucket) setLifecycle(ctx context.Context, rules lifecycle.Config) error {
+func (b bucket) setLifecycle(_ context.Context, rules lifecycle.Config) error {
 	setting, err := client.LifecycleSetting(rules)
 	if err != nil {
 		return err
 	}
-	return b.Change(ctx, client.BucketChange{Settings: &client.Settings{setting}})
+	b.draft.AddSetting(setting)
+	return nil
 }
 
 // refuseExpiry protects existing objects from a new rule that would delete them at once.

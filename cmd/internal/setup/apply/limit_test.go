@@ -40,7 +40,8 @@ buckets: {one: {owner: web}, two: {owner: web}}
 	if err != nil || !slices.ContainsFunc(r.Warnings, isOfQuota) || lines(r.Changes) != "user bob: create" {
 		t.Errorf("a full quota keeps a server from starting, or is not reported: %+v, %v", r, err)
 	}
-	w.apply(third+"limits: {owners: {web: {quota-buckets: 3}}}", "owner web: quota-buckets: 1 -> 3", "bucket three: owner: ashlar -> web")
+	w.apply(third+"limits: {owners: {web: {quota-buckets: 3}}}", "owner web: quota-buckets: 1 -> 3",
+		"bucket three: create", "bucket three: owner: ashlar -> web")
 	w.apply("limits: {owners: {web: {requests: off}}}", "owner web: requests: 100 -> off")
 
 	for text, want := range map[string]string{

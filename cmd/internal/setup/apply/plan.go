@@ -80,6 +80,8 @@ type Plan struct {
 type step struct {
 	run     func(context.Context, *Result) error
 	changes []Change
+	// bucket is set if run only adds to the draft of this bucket.
+	bucket *bucket
 	// refusalAtStart, unless it is empty, is why Ensure leaves the step to Apply.
 	refusalAtStart string
 }
@@ -165,14 +167,14 @@ func (s *Setup) Plan(ctx context.Context, c *client.Client) (*Plan, error) {
 
 // Run makes the changes that are not refused, and adds them to r. It returns Changed if the plan is out of date.
 func (p *Plan) Run(ctx context.Context, r *Result) error {
-	for _, s := range p.steps {
-		if slices.ContainsFunc(s.changes, isRefused) {
-			continue
-		}
+	for _, s := range p.listRunnable() {
 		switch err := s.run(ctx, r); {
 		case p.skipsRefused && (protocol.KindOf(err) == protocol.QuotaExceeded || movemark.IsRefusal(err)):
 			p.refuse(func(c Change) bool { return c.Kind == s.changes[0].Kind && c.Name == s.changes[0].Name }, protocol.AsError(err).Detail)
+			s.changes[0].Refused = protocol.AsError(err).Detail
 			r.Warnings = append(r.Warnings, s.changes[0].String())
+		case err != nil && s.bucket != nil && len(s.changes) > 1:
+			return fmt.Errorf("bucket %s: %w", s.bucket.name, err)
 		case err != nil:
 			return fmt.Errorf("%s: %w", s.changes[0], err)
 		default:

@@ -222,8 +222,9 @@ func (b bucket) policy(ctx context.Context) (string, error) {
 	return b.client.BucketPolicy(ctx, b.name)
 }
 
-func (b bucket) setPolicy(ctx context.Context, text string) error {
-	return b.Change(ctx, client.BucketChange{Settings: &client.Settings{client.PolicySetting(text)}})
+func (b bucket) setPolicy(_ context.Context, text string) error {
+	b.draft.AddSetting(client.PolicySetting(text))
+	return nil
 }
 
 // parseOwnerAndPolicy reads the owner and the policy of an access key. A field that the setup file omits stays nil.

@@ -315,6 +315,7 @@ func (b bucket) notifications(ctx context.Context) ([]client.NotificationRule, e
 	return rules, err
 }
 
-func (b bucket) setNotifications(ctx context.Context, rules []client.NotificationRule) error {
-	return b.Change(ctx, client.BucketChange{Settings: &client.Settings{client.NotificationSetting(rules)}})
+func (b bucket) setNotifications(_ context.Context, rules []client.NotificationRule) error {
+	b.draft.AddSetting(client.NotificationSetting(rules))
+	return nil
 }

@@ -57,8 +57,7 @@ func (s Setting) ParseFlag(input string, change *client.BucketChange) error {
 	if s.parseFlag != nil {
 		return s.parseFlag(input, change)
 	}
-	_, err := s.parse(input, change)
-	return err
+	return s.AddField(input, change)
 }
 
 // ParseField parses the setting's value from a setup file. It returns the change that sets the value, and the value in
@@ -66,6 +65,12 @@ func (s Setting) ParseFlag(input string, change *client.BucketChange) error {
 func (s Setting) ParseField(input string) (change client.BucketChange, normal string, err error) {
 	normal, err = s.parse(input, &change)
 	return change, normal, err
+}
+
+// AddField is ParseField for a change that has other settings too.
+func (s Setting) AddField(input string, change *client.BucketChange) error {
+	_, err := s.parse(input, change)
+	return err
 }
 
 // Text formats the value of this setting in bucket b.

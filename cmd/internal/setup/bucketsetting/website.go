@@ -88,8 +88,7 @@ func websiteOf(b client.Bucket) []byte {
 }
 
 func setWebsite(c *client.BucketChange, value []byte) {
-	c.Settings = cmp.Or(c.Settings, &client.Settings{})
-	*c.Settings = append(*c.Settings, client.Setting{Kind: kindWebsite, Value: value, Remove: value == nil})
+	c.AddSetting(client.Setting{Kind: kindWebsite, Value: value, Remove: value == nil})
 }
 
 // parseWebsiteSnapshot returns "" for off. The snapshot with the name off is written @off.
