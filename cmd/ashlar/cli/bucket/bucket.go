@@ -26,8 +26,8 @@ func Command(a *app.App) *cobra.Command {
 		Use:   "bucket",
 		Short: "Create, list, change and delete buckets",
 		Long: "A bucket is a group of objects. A bucket that you create exists until you delete it. Storing an\n" +
-			"object also makes its bucket, which then exists as long as it has objects. You can set the trash\n" +
-			"and the replication factor of a bucket before it exists, and they stay when it is gone.",
+			"object also makes its bucket, which then exists as long as it has objects. Its trash\n" +
+			"and its replication factor stay when it is gone.",
 	}
 	cmd.AddCommand(
 		bucketCreateCommand(a), bucketListCommand(a), bucketShowCommand(a), bucketSetCommand(a),

@@ -33,11 +33,11 @@ func bucketSettings() (rows []row[bucket]) {
 	for _, s := range bucketsetting.All {
 		switch s.Name {
 		case "feed": // notifications need the feed, so they go before it does
-			rows = append(rows, withWarnings(WarnOfNotifications, setting[bucket, []client.NotificationRule]{
+			rows = append(rows, withFilters(ReadNotificationFilters, setting[bucket, []client.NotificationRule]{
 				"notifications", parseNotifications, showNotifications, bucket.notifications, bucket.setNotifications, nil,
 			}))
 		case "snapshots":
-			rows = append(rows, withWarnings(WarnOfLifecycle, setting[bucket, lifecycle.Config]{
+			rows = append(rows, withFilters(func(c lifecycle.Config) error { return ReadLifecyclePrefixes(c) }, setting[bucket, lifecycle.Config]{
 				"lifecycle", parseLifecycle, showLifecycle, bucket.lifecycle, bucket.setLifecycle, bucket.refuseExpiry,
 			}))
 		}

@@ -14,7 +14,7 @@ func TestLimits(t *testing.T) {
 	w := startWorld(t)
 	all := w.parse(`
 limits:
-  owners: {web: {quota-buckets: 1, requests: 100}, wbe: {quota: 1GiB}}
+  owners: {web: {quota-buckets: 1, requests: 100}}
   users: {ann: {owner: web, bandwidth: 1MiB}}
   keys: {app: {requests: 5}}
 users: {ann: {owner: web}}
@@ -24,11 +24,15 @@ buckets: {one: {owner: web}, two: {owner: web}}
 	r, err := all.Apply(t.Context(), w.c)
 	w.check(err)
 	warnings := strings.Join(r.Warnings, "\n")
-	if strings.Count(warnings, "spelling") != 1 || !strings.Contains(warnings, `"wbe"`) || !strings.Contains(warnings, "SDK") || w.plan(all) != "" {
+	if strings.Contains(warnings, "spelling") || !strings.Contains(warnings, "SDK") || w.plan(all) != "" {
 		t.Errorf("warnings:\n%s\nleft:\n%s", warnings, w.plan(all))
 	}
 	if x, err := admin.New(w.c).Identity(t.Context(), identities.KeyLimit(r.Secrets[0].ID)); x.GetLimit().GetRequestsPerSecond() != 5 {
 		t.Errorf("the key has the limit %v: %v", x, err)
+	}
+
+	if _, err := w.parse("limits: {owners: {wbe: {quota: 1GiB}}}").Apply(t.Context(), w.c); err == nil || !strings.Contains(err.Error(), "spelling") {
+		t.Errorf("the limit of a mistyped owner: %v", err)
 	}
 
 	const third = "buckets: {three: {owner: web}}\n"

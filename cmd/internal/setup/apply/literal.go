@@ -82,13 +82,3 @@ func (r rulesRow[T]) want(n node) (wanted[bucket], error) {
 	w.ambiguity = ambiguity
 	return w, nil
 }
-
-// WarnOfNotifications and WarnOfLifecycle are the names by which the table of bucket settings reads filters.
-var (
-	WarnOfNotifications = ReadNotificationFilters
-	WarnOfLifecycle     = func(c lifecycle.Config) error { return ReadLifecyclePrefixes(c) }
-)
-
-func withWarnings[T any](read func(T) error, s setting[bucket, T]) row[bucket] {
-	return withFilters(read, s)
-}
