@@ -61,8 +61,11 @@ func TestCodeOfBucket(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if b, err := w.c.CreateBucket(ctx, "wide", client.BucketChange{Code: &large}); !errors.Is(err, client.ErrPreconditionFailed) || b.State != client.BucketCreated {
+	if b, err := w.c.CreateBucket(ctx, "wide", client.BucketChange{Code: &large}); !errors.Is(err, client.ErrPreconditionFailed) {
 		t.Errorf("a code for more nodes than there are: %+v, %v", b, err)
+	}
+	if b, err := w.c.Bucket(ctx, "wide"); err != nil || b.State != client.BucketAbsent {
+		t.Errorf("after a refused creation: %+v, %v", b, err)
 	}
 }
 
