@@ -479,7 +479,9 @@ func testImportDryRun(t *testing.T, w *importWorld) {
 	}
 	w.enableVersioning()
 	w.from.must(200, "PUT", at+"?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>")
-	w.put("acl", "1", "X-Amz-Acl", "authenticated-read")
+	open := *w.from
+	open.server = w.from.serve(s3.Config{AllowPublic: true})
+	open.must(200, "PUT", at+"/acl", "1", "X-Amz-Acl", "authenticated-read")
 	w.put("encrypted", "2")
 	held := w.put("held", "3")
 	w.from.must(200, "PUT", at+"/held?legal-hold", "<LegalHold><Status>ON</Status></LegalHold>")

@@ -35,7 +35,7 @@ func TestModel(t *testing.T) {
 	registerWebhook(t, w, "hook")
 	m := &modelWalk{served: make(chan s3.Served, 1), counts: map[string]int{}}
 	m.watched = w.in(t)
-	m.watched.server = w.serve(s3.Config{Served: func(s s3.Served) { m.served <- s }})
+	m.watched.server = w.serve(s3.Config{AllowPublic: true, Served: func(s s3.Served) { m.served <- s }})
 	model := readModel(t)
 	for _, op := range model {
 		if op.root != "" && len(op.samples()) > 0 && !slices.Contains(m.roots, op.root) {

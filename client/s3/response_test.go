@@ -158,7 +158,11 @@ func testErrorDetails(_ *testing.T, w *world) {
 
 func testNamespaces(t *testing.T, w *world) {
 	w.must(200, "PUT", "/spaces/a", "x")
-	w.must(200, "PUT", "/spaces?acl", "", "X-Amz-Acl", "authenticated-read")
+	w.has(w.must(403, "PUT", "/spaces?acl", "", "X-Amz-Acl", "authenticated-read"), "--allow-public")
+	w.must(403, "PUT", "/spaces/b", "x", "X-Amz-Acl", "authenticated-read")
+	open := *w
+	open.server = w.serve(s3.Config{AllowPublic: true})
+	open.must(200, "PUT", "/spaces?acl", "", "X-Amz-Acl", "authenticated-read")
 	w.has(w.must(200, "GET", "/spaces?policyStatus", ""), "<IsPublic>true</IsPublic>")
 	w.must(200, "PUT", "/spaces?tagging", laterTags)
 	w.must(200, "PUT", "/spaces?cors", "<CORSConfiguration><CORSRule><AllowedMethod>GET</AllowedMethod><AllowedOrigin>*</AllowedOrigin></CORSRule></CORSConfiguration>")

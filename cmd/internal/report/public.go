@@ -66,13 +66,16 @@ type PublicReader struct {
 // NewPublicReader returns a reader for one command. It is safe for concurrent use.
 func NewPublicReader(ctx context.Context, c *client.Client) *PublicReader {
 	return &PublicReader{
-		client:      c,
-		ignoresACLs: sync.OnceValue(func() bool { return IgnoresACLs(ctx, c) }),
-		mayAllowPublic: sync.OnceValue(func() bool {
-			gateways, err := readGateways(ctx, c)
-			return err != nil || gateways.allowPublic()
-		}),
+		client:         c,
+		ignoresACLs:    sync.OnceValue(func() bool { return IgnoresACLs(ctx, c) }),
+		mayAllowPublic: sync.OnceValue(func() bool { return MayAllowPublic(ctx, c) }),
 	}
+}
+
+// MayAllowPublic reports whether a running gateway has --allow-public. It returns true if the request fails.
+func MayAllowPublic(ctx context.Context, c *client.Client) bool {
+	gateways, err := readGateways(ctx, c)
+	return err != nil || gateways.allowPublic()
 }
 
 // Read returns what makes a bucket public: "policy", "acl", "policy,acl", "no" or "unknown". It returns "maybe" if the
@@ -86,16 +89,22 @@ func (r *PublicReader) Read(ctx context.Context, b client.Bucket) string {
 		}
 	}
 	v, err := VisibilityOf(b)
-	switch byACL := v.ByACL && !r.ignoresACLs(); {
-	case err != nil:
+	if err != nil {
 		return "unknown"
+	}
+	return v.Judge(r.ignoresACLs, r.mayAllowPublic)
+}
+
+// Judge is PublicReader.Read for known settings. It asks for the flags of the servers only if they matter.
+func (v Visibility) Judge(ignoresACLs, mayAllowPublic func() bool) string {
+	switch byACL := v.ByACL && !ignoresACLs(); {
 	case v.ByPolicy && byACL:
 		return "policy,acl"
 	case v.ByPolicy:
 		return "policy"
 	case byACL:
 		return "acl"
-	case !v.IgnoresACLs && r.mayAllowPublic() && !r.ignoresACLs():
+	case !v.IgnoresACLs && mayAllowPublic() && !ignoresACLs():
 		return "maybe"
 	}
 	return "no"

@@ -2,6 +2,7 @@ package web
 
 import (
 	"errors"
+	"strings"
 	"sync"
 	"time"
 
@@ -14,6 +15,8 @@ const (
 	maxCachedAccess = 5 * PageRows
 	// refusalLifetime is how long a refusal is cached. The user's rights can change while the bucket's version stays.
 	refusalLifetime = time.Minute
+	// gatewaysLifetime is how long the flags of the gateways are cached.
+	gatewaysLifetime = time.Minute
 )
 
 // PublicAccess is a report.Visibility as the signed-in user sees it. The zero value means private.
@@ -21,28 +24,40 @@ type PublicAccess struct {
 	IsPublic bool
 	// Unknown is the reason why the console cannot tell, or "".
 	Unknown string
-	// ByACL is set if the bucket's ACL makes it public, and byPolicy if its policy does.
-	ByACL, byPolicy bool
+	// ByACL is set if the bucket's ACL makes it public, and Maybe if only the ACLs of single objects can.
+	ByACL, Maybe bool
+	stored       report.Visibility
 }
 
 // FindPublicAccess describes a bucket from a listing. It calls the cluster at most once, and not at all if this sign-in
 // has read the same version of the bucket before.
 func (r *Request) FindPublicAccess(listed client.Bucket) PublicAccess {
-	return r.dropIgnoredACL(r.findStoredAccess(listed))
+	return r.judgeAccess(r.findStoredAccess(listed))
 }
 
 // ReadPublicAccess describes a bucket as it is now. An error shows as Unknown.
 func (r *Request) ReadPublicAccess(bucket string) PublicAccess {
 	read, _ := r.readPublicAccess(bucket)
-	return r.dropIgnoredACL(read.PublicAccess)
+	return r.judgeAccess(read.PublicAccess)
 }
 
-// dropIgnoredACL applies --minio-access. The result is not cached, because that flag changes no bucket's version.
-func (r *Request) dropIgnoredACL(stored PublicAccess) PublicAccess {
-	if r.signIn.checked.Load().GetMinioAccess() {
-		stored.IsPublic, stored.ByACL = stored.byPolicy, false
+// judgeAccess applies the flags of the servers. The result is not cached, because they change no bucket's version.
+func (r *Request) judgeAccess(p PublicAccess) PublicAccess {
+	if p.Unknown == "" {
+		by := p.stored.Judge(r.signIn.checked.Load().GetMinioAccess, r.mayAllowPublic)
+		p.IsPublic, p.ByACL, p.Maybe = report.DescribePublic(by) != "", strings.HasSuffix(by, "acl"), by == "maybe"
 	}
-	return stored
+	return p
+}
+
+func (r *Request) mayAllowPublic() bool {
+	cache, now := &r.signIn.publicAccess, r.server.cfg.Now()
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	if !now.Before(cache.gatewaysExpire) {
+		cache.mayAllowPublic, cache.gatewaysExpire = report.MayAllowPublic(r.Context(), r.Client), now.Add(gatewaysLifetime)
+	}
+	return cache.mayAllowPublic
 }
 
 func (r *Request) findStoredAccess(listed client.Bucket) PublicAccess {
@@ -81,7 +96,7 @@ func evaluateAccess(b client.Bucket) PublicAccess {
 	if err != nil {
 		return PublicAccess{Unknown: DescribeError(err)}
 	}
-	return PublicAccess{IsPublic: v.ByPolicy || v.ByACL, ByACL: v.ByACL, byPolicy: v.ByPolicy}
+	return PublicAccess{stored: v}
 }
 
 // accessCache belongs to one sign-in, because users may read the settings of different buckets. Every change of a setting
@@ -89,6 +104,9 @@ func evaluateAccess(b client.Bucket) PublicAccess {
 type accessCache struct {
 	mu      sync.Mutex
 	buckets map[string]cachedAccess
+
+	mayAllowPublic bool
+	gatewaysExpire time.Time
 }
 
 type cachedAccess struct {
