@@ -44,7 +44,7 @@ func (r report) keepsAll(bucket string) bool {
 func (w *world) replicate(key string, flags ...string) (named []string) {
 	s, isWeak := w.standby, key != w.fullKey
 	if key == replicatorKey {
-		flags = append(flags, "--keys")
+		flags = append(flags, "--keys", "--accept-wider-access") // The model has the same keys at both sites.
 	}
 	r := s.try(slices.Concat([]string{"replicate"}, s.fromOther(key), flags)...)
 	var said report

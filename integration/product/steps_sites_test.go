@@ -198,10 +198,10 @@ func failOver(w *world) bool {
 // promote returns the version for the way back. It may fail only for settings that a weak key could not read,
 // and for buckets that the last run has reported.
 func (s *site) promote() (rejoin string) {
-	w, r := s.w, s.try("replicate", "promote", "--all")
+	w, r := s.w, s.try("replicate", "promote", "--all", "--accept-wider-access")
 	// Identities that are newer than the version of the rejoin look like this site's own.
 	if w.rejoinLags && strings.Contains(r.out, "this cluster has its own") {
-		r = s.try("replicate", "promote", "--all", "--overwrite")
+		r = s.try("replicate", "promote", "--all", "--overwrite", "--accept-wider-access")
 	}
 	promoted := decode[struct {
 		Rejoin     []struct{ Version string }

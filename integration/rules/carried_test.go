@@ -70,6 +70,7 @@ var notProperties = map[string]string{
 	"it says where a bucket has its code from": "record.Bucket.code_by_default record.Bucket.redundancy_inherited",
 	"it belongs to the owner":                  "client.Bucket.OwnerHasQuota",
 	"it belongs to the job of a fork":          "record.Bucket.unfinished_fork client.Bucket.UnfinishedFork",
+	"it says who had the bucket here":          "record.Bucket.previous_owners record.Bucket.settings_left_by",
 	"it belongs to an adoption":                "record.Bucket.frozen record.Bucket.adoption_cursor client.Bucket.State client.Bucket.AdoptionCursor",
 	"it belongs to a delete": "record.Bucket.former_owner record.Bucket.former_trashed record.Bucket.returned record.Trashed.cause record.Trashed.ended record.Trashed.deleted_unix_ms " +
 		"record.Trashed.due_unix_ms record.Trashed.due_elapsed_ms",

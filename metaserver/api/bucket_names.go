@@ -93,6 +93,21 @@ func findSplitFolder(r state.Reader, bucket, prefix string) (string, error) {
 	return folder, err
 }
 
+// addSlashRule lets exports and replicas take a bucket's rule along. The clients of gateways do not need the lookup. Until the
+// upgrade is finalized, release 0.10 must be able to read an export.
+func addSlashRule(d *decider, r state.Reader, info *pb.BucketInfo) error {
+	if d != nil && d.caller.via != nil {
+		return nil
+	}
+	cluster, err := state.ClusterRow(r)
+	if err != nil || cluster.GetSettings().GetFeatureLevel() < state.OwnersLevel {
+		return err
+	}
+	rule, err := findSlashRule(r, info.Bucket)
+	info.SlashRule = string(rule)
+	return err
+}
+
 func findSlashRule(r state.Reader, bucket string) (slashes.Rule, error) {
 	found, err := state.LookupObject(r, &pb.LookupRequest{Bucket: protocol.GatewayBucket, Name: slashes.RecordPrefix + bucket, StatOnly: true})
 	if protocol.KindOf(err) == protocol.NotFound {

@@ -16,6 +16,7 @@ func AccessRules(r Reader, bucket string, row *record.Bucket) (*access.Bucket, e
 	rules := &access.Bucket{Owner: protocol.DefaultOwner}
 	if IsCreated(row) {
 		rules.Owner, rules.IsVersioned = BucketOwner(row), row.Versioning != pb.Versioning_VERSIONING_OFF
+		rules.PreviousOwners = row.PreviousOwners
 	}
 	var settings []*pb.BucketSetting
 	for _, k := range settingKinds {

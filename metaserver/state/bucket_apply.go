@@ -72,6 +72,7 @@ func (a *applier) draftBucket(bucket string, c *pb.BucketChange) (row *record.Bu
 		return nil, nil, err
 	}
 	former := row.FormerOwner
+	a.dropSettingsOfOtherOwner(bucket, row, c)
 	a.markCreated(row)
 	if changed, err = a.changeFields(bucket, row, c); err != nil {
 		return nil, nil, err
@@ -87,6 +88,9 @@ func (a *applier) draftBucket(bucket string, c *pb.BucketChange) (row *record.Bu
 }
 
 func (a *applier) storeNewBucket(bucket string, row *record.Bucket, c *pb.BucketChange, changed []string) {
+	if row.TrashKeepMs == 0 && a.bucketRow(bucket).TrashKeepMs > 0 {
+		a.switchHorizon(bucket, false)
+	}
 	if row.Owner != "" && row.FormerTrashed > 0 {
 		a.keepDeleted(bucket, row, implicitBucket())
 	}
@@ -129,10 +133,11 @@ func (a *applier) storeChange(bucket string, row *record.Bucket, c *pb.BucketCha
 	for _, s := range c.GetSettings() {
 		a.storeSetting(bucket, row, s)
 	}
+	a.handOverACL(bucket, row, c)
 	a.storeBucket(bucket, row)
 }
 
-// deleteBucket deletes an empty bucket in any state. What an operator has set for its name stays, so a
+// deleteBucket deletes an empty bucket in any state. What an operator has set for its name stays for the same owner, so a
 // client cannot turn the trash off by deleting the bucket and making it again.
 func (a *applier) deleteBucket(q *pb.BucketDeleteRequest) *record.Result {
 	row := a.bucketRow(q.Bucket)
@@ -152,6 +157,9 @@ func (a *applier) deleteBucket(q *pb.BucketDeleteRequest) *record.Result {
 		dropDefaultCode(row)
 	}
 	a.dropWeakRedundancy(q.Bucket, row)
+	if a.level() >= OwnersLevel {
+		row.SettingsLeftBy = cmp.Or(a.describeBucket(q.Bucket, row).Owner, protocol.DefaultOwner)
+	}
 	deleted := a.describeDeletedBucket(q.Bucket)
 	a.removeOld(q.Bucket, keyOldBucketSettings(q.Bucket), maxOldBucketSettings)
 	dropped := a.describeDropped(q.Bucket, nil)

@@ -20,7 +20,7 @@ var bucketFields = []bucketField{
 			}
 		},
 		change: changeOwner,
-		reset:  func(row *record.Bucket) { row.Owner = "" },
+		reset:  func(row *record.Bucket) { row.Owner, row.PreviousOwners = "", nil },
 		show:   func(row *record.Bucket, info *pb.BucketInfo) { info.Owner = row.Owner },
 	},
 	quotaField,
@@ -84,21 +84,6 @@ func (a *applier) changeFields(bucket string, row *record.Bucket, c *pb.BucketCh
 	}
 	return changed, nil
 }
-
-func changeOwner(a *applier, _ string, row *record.Bucket, c *pb.BucketChange) ([]string, error) {
-	owner := cmp.Or(c.GetOwner(), protocol.DefaultOwner)
-	if c.Owner == nil || owner == BucketOwner(row) {
-		return nil, nil
-	}
-	if row.Owner = owner; owner == protocol.DefaultOwner {
-		row.Owner = ""
-	}
-	a.markAccessChanged(row)
-	return []string{"owner " + owner}, nil
-}
-
-// BucketOwner returns who owns a created bucket.
-func BucketOwner(row *record.Bucket) string { return cmp.Or(row.GetOwner(), protocol.DefaultOwner) }
 
 // blockSizeField is the bucket's preferred block size, which the server does not enforce: older clients do not know the
 // setting, and a copied object keeps the blocks of its source.

@@ -70,6 +70,7 @@ func (a *applier) storeStorage(row *record.Bucket, q *record.PutBucket) *record.
 	row.CodeByDefault = row.CodeByDefault && q.Code == row.Code && q.CodeWrites && !q.Convert
 	row.RedundancyInherited = row.RedundancyInherited && q.Redundancy == row.Redundancy && q.Code == row.Code && q.CodeWrites == row.CodeWrites && !q.Convert
 	row.TrashKeepMs, row.Redundancy, row.Code, row.CodeWrites = q.TrashKeepMs, q.Redundancy, q.Code, q.CodeWrites
+	row.SettingsLeftBy = "" // An operator prepares the name for whoever comes next.
 	if row.Version == nil && !needsRow(row) {
 		return a.success()
 	}

@@ -224,6 +224,7 @@ func (a *applier) guardFormerOwner(bucket string, row *record.Bucket) error {
 // markCreated records in row that the bucket is explicitly created, as of the next log version.
 func (a *applier) markCreated(row *record.Bucket) {
 	row.Adopted, row.Created, row.CreatedUnixMs, row.FormerOwner = a.nextVersion(), a.nextVersion(), a.nowUnixMs, ""
+	row.SettingsLeftBy = ""
 }
 
 // keepAdoption stores the bucket's row if createdBucket has just converted an implicit bucket to a created one.

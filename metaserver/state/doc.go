@@ -39,7 +39,7 @@
 //   - snapshot: snapshots, their schedules, point-in-time reads and restores.
 //   - sender: who has changed each object.
 //   - undo: the job that takes back the changes of some senders.
-//   - bucket: creating, changing, deleting and adopting buckets.
+//   - bucket: creating, changing, handing over, deleting and adopting buckets.
 //   - website: the snapshot from which a static website is served.
 //   - quota: usage and quotas.
 //   - limit: the stored quotas and rate limits of owners, users and keys.

@@ -106,6 +106,42 @@ func (a *applier) endReservation(x *pb.Identity) {
 	}
 }
 
+// maxHolderOfName is more than the id of a provider and a subject have, in bytes.
+const maxHolderOfName = 4 << 10
+
+// ListReservedNames returns one page of the reserved names, for a second site or an export. The id of each is its holder.
+// next is nil on the last page.
+func ListReservedNames(r Reader, after []byte) (names []*pb.Identity, next []byte, err error) {
+	prefix := keyInIndex(purposeReserved)
+	err = r.Scan(slices.Concat(prefix, after, []byte{0}), prefixEnd(prefix), func(key, holder []byte) bool {
+		rest := key[len(prefix):]
+		owner, name, _ := strings.Cut(string(rest[1:]), "\x00")
+		names = append(names, &pb.Identity{Kind: pb.IdentityKind(rest[0]), Owner: owner, Name: name, Id: string(holder)})
+		if len(names) == protocol.MaxKeyPage {
+			next = bytes.Clone(rest)
+		}
+		return next == nil
+	})
+	return names, next, err
+}
+
+func validateReservedName(x *pb.Identity) error {
+	isPrincipal := x.Kind == identities.User || x.Kind == identities.Role
+	if !isPrincipal || x.Owner == "" || x.Id == "" || len(x.Id) > maxHolderOfName || x.Account != nil {
+		return invalidIdentity("a reserved name must be that of a user or a role, with an owner and a holder of at most %d bytes", maxHolderOfName)
+	}
+	return cmp.Or(protocol.CheckOwner(x.Owner), identities.CheckName(x.Kind, x.Name))
+}
+
+// copyReservation reserves a name as another cluster has, whose policies come here. An identity of this cluster keeps its name.
+func (a *applier) copyReservation(x *pb.Identity) *record.Result {
+	if a.indexedID(keyByName(x.Kind, x.Owner, x.Name)) == "" && a.indexedID(keyOfReservedName(x)) == "" {
+		a.takeVersion()
+		a.reserveName(x)
+	}
+	return a.success()
+}
+
 // PolicyPlace says which bucket or role has a policy.
 type PolicyPlace struct {
 	// Title is such as "the policy of bucket docs".

@@ -57,6 +57,9 @@ func validateStandbyID(id string) error {
 }
 
 func validatePutStandbyKey(q *record.PutStandbyKey) error {
+	if q.Reserved != nil {
+		return validateReservedName(q.Reserved)
+	}
 	if err := validateStandbyID(q.Id); err != nil || q.Row == nil {
 		return err
 	}
@@ -91,6 +94,9 @@ func validateStandbyIdentity(q *record.PutStandbyKey) error {
 // putStandbyKey stores, replaces or removes a standby key: an access key replicated from another cluster, inactive
 // until this site is promoted.
 func (a *applier) putStandbyKey(q *record.PutStandbyKey) *record.Result {
+	if q.Reserved != nil {
+		return a.copyReservation(q.Reserved)
+	}
 	key := keyStandbyKey(q.Id)
 	exists := a.load(key, &record.StandbyKey{})
 	switch {

@@ -62,9 +62,11 @@ type Request struct {
 
 // Bucket has the settings of a bucket that affect authorization.
 type Bucket struct {
-	Owner  string
-	Policy *Policy
-	ACL    []ACLEntry
+	Owner string
+	// PreviousOwners have handed the bucket over. The ACLs of its objects may still have their entries as owners.
+	PreviousOwners []string
+	Policy         *Policy
+	ACL            []ACLEntry
 	// Ownership is one of the values of S3's object ownership, or empty.
 	Ownership string
 	// IsVersioned is set once versioning was enabled.
@@ -502,6 +504,7 @@ func (e *evaluation) decideByACLs(isShutOut bool) (d Decision) {
 		isFor := entry.Grantee == protocol.Everybody || !e.p.IsAnonymous() && (entry.Grantee == protocol.AnyKey || entry.Grantee == e.p.Owner)
 		switch {
 		case !isFor || entry.Permission != permission && entry.Permission != protocol.PermissionAll, isShutOut && entry.IsPublic():
+		case by == ByObjectACL && e.b.wasOwnersEntry(entry):
 		case entry.IsPublic() && e.b.IgnorePublicACLs:
 			d.By = ByPublicAccessBlock
 		default:
@@ -509,6 +512,11 @@ func (e *evaluation) decideByACLs(isShutOut bool) (d Decision) {
 		}
 	}
 	return d
+}
+
+// wasOwnersEntry reports whether an object's ACL has this entry because its grantee has owned the bucket.
+func (b *Bucket) wasOwnersEntry(entry ACLEntry) bool {
+	return entry.Permission == protocol.PermissionAll && slices.Contains(b.PreviousOwners, entry.Grantee)
 }
 
 func (s *Statement) isForEverybody() bool { return slices.Contains(s.principals, principalName{}) }

@@ -342,6 +342,8 @@ type BucketInfo struct {
 	CutByContent bool `protobuf:"varint,450,opt,name=cut_by_content,json=cutByContent,proto3" json:"cut_by_content,omitempty"`
 	// As in ClusterStatus. It applies if neither block_size nor cut_by_content is set.
 	DefaultBlockSize uint32 `protobuf:"varint,730,opt,name=default_block_size,json=defaultBlockSize,proto3" json:"default_block_size,omitempty"`
+	// What a leading slash means to S3 clients (package slashes), for copies of the bucket. Only BucketGetAnswer has it.
+	SlashRule string `protobuf:"bytes,1530,opt,name=slash_rule,json=slashRule,proto3" json:"slash_rule,omitempty"`
 	// How clients should compress new blocks.
 	Compression Compression `protobuf:"varint,731,opt,name=compression,proto3,enum=ashlar.v1.Compression" json:"compression,omitempty"`
 	// Gateways write large objects as stripes of code, without copies.
@@ -548,6 +550,13 @@ func (x *BucketInfo) GetDefaultBlockSize() uint32 {
 		return x.DefaultBlockSize
 	}
 	return 0
+}
+
+func (x *BucketInfo) GetSlashRule() string {
+	if x != nil {
+		return x.SlashRule
+	}
+	return ""
 }
 
 func (x *BucketInfo) GetCompression() Compression {
@@ -2174,7 +2183,7 @@ var File_wire_bucket_proto protoreflect.FileDescriptor
 const file_wire_bucket_proto_rawDesc = "" +
 	"\n" +
 	"\x11wire_bucket.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x15wire_attributes.proto\x1a\x0fwire_lock.proto\x1a\x10wire_quota.proto\x1a\x13wire_snapshot.proto\"\xbf\t\n" +
+	"wire.proto\x1a\x15wire_attributes.proto\x1a\x0fwire_lock.proto\x1a\x10wire_quota.proto\x1a\x13wire_snapshot.proto\"\xdf\t\n" +
 	"\n" +
 	"BucketInfo\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\"\n" +
@@ -2208,7 +2217,9 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\n" +
 	"block_size\x18\x8c\x01 \x01(\rR\tblockSize\x12%\n" +
 	"\x0ecut_by_content\x18\xc2\x03 \x01(\bR\fcutByContent\x12-\n" +
-	"\x12default_block_size\x18\xda\x05 \x01(\rR\x10defaultBlockSize\x129\n" +
+	"\x12default_block_size\x18\xda\x05 \x01(\rR\x10defaultBlockSize\x12\x1e\n" +
+	"\n" +
+	"slash_rule\x18\xfa\v \x01(\tR\tslashRule\x129\n" +
 	"\vcompression\x18\xdb\x05 \x01(\x0e2\x16.ashlar.v1.CompressionR\vcompression\x12 \n" +
 	"\vcode_writes\x18\xd4\x02 \x01(\bR\n" +
 	"codeWrites\x12C\n" +

@@ -48,6 +48,15 @@ func (m *BucketInfo) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.SlashRule) > 0 {
+		i -= len(m.SlashRule)
+		copy(dAtA[i:], m.SlashRule)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.SlashRule)))
+		i--
+		dAtA[i] = 0x5f
+		i--
+		dAtA[i] = 0xd2
+	}
 	if m.OwnerHasQuota {
 		i--
 		if m.OwnerHasQuota {
@@ -1988,6 +1997,10 @@ func (m *BucketInfo) SizeVT() (n int) {
 	if m.OwnerHasQuota {
 		n += 3
 	}
+	l = len(m.SlashRule)
+	if l > 0 {
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -3327,6 +3340,38 @@ func (m *BucketInfo) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				}
 			}
 			m.OwnerHasQuota = bool(v != 0)
+		case 1530:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SlashRule", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.SlashRule = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -619,7 +619,9 @@ type KeyExportRequest struct {
 	// Lists identities instead of keys, after the field next of the previous page. With an id, it asks for one.
 	Identities bool `protobuf:"varint,4,opt,name=identities,proto3" json:"identities,omitempty"`
 	// The secret is for `ashlar export`. The audit row says so, because a failback must not take it for a replication.
-	ToFiles       bool `protobuf:"varint,760,opt,name=to_files,json=toFiles,proto3" json:"to_files,omitempty"`
+	ToFiles bool `protobuf:"varint,760,opt,name=to_files,json=toFiles,proto3" json:"to_files,omitempty"`
+	// Lists the reserved names of former users and roles as identities. The id of each says for whom it is reserved.
+	ReservedNames bool `protobuf:"varint,1530,opt,name=reserved_names,json=reservedNames,proto3" json:"reserved_names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -685,6 +687,13 @@ func (x *KeyExportRequest) GetIdentities() bool {
 func (x *KeyExportRequest) GetToFiles() bool {
 	if x != nil {
 		return x.ToFiles
+	}
+	return false
+}
+
+func (x *KeyExportRequest) GetReservedNames() bool {
+	if x != nil {
+		return x.ReservedNames
 	}
 	return false
 }
@@ -771,7 +780,9 @@ type KeyStandbyRequest struct {
 	Standby *StandbyKey            `protobuf:"bytes,1,opt,name=standby,proto3" json:"standby,omitempty"`
 	Secret  string                 `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
 	// Forget the standby key with this id.
-	Remove        bool `protobuf:"varint,3,opt,name=remove,proto3" json:"remove,omitempty"`
+	Remove bool `protobuf:"varint,3,opt,name=remove,proto3" json:"remove,omitempty"`
+	// Reserve this name of a former user or role instead, as KeyExportRequest.reserved_names lists it.
+	Reserved      *Identity `protobuf:"bytes,1530,opt,name=reserved,proto3" json:"reserved,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -825,6 +836,13 @@ func (x *KeyStandbyRequest) GetRemove() bool {
 		return x.Remove
 	}
 	return false
+}
+
+func (x *KeyStandbyRequest) GetReserved() *Identity {
+	if x != nil {
+		return x.Reserved
+	}
+	return nil
 }
 
 type KeyStandbyAnswer struct {
@@ -1149,7 +1167,7 @@ const file_wire_replication_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\v2\x12.ashlar.v1.KeyInfoR\x03key\x12\x18\n" +
 	"\arevoked\x18\x02 \x01(\bR\arevoked\x12\x16\n" +
 	"\x06source\x18\x03 \x01(\fR\x06source\x12/\n" +
-	"\bidentity\x18\x04 \x01(\v2\x13.ashlar.v1.IdentityR\bidentity\"\x8e\x01\n" +
+	"\bidentity\x18\x04 \x01(\v2\x13.ashlar.v1.IdentityR\bidentity\"\xb6\x01\n" +
 	"\x10KeyExportRequest\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\tR\x05after\x12\x18\n" +
 	"\arevoked\x18\x02 \x01(\bR\arevoked\x12\x0e\n" +
@@ -1157,7 +1175,8 @@ const file_wire_replication_proto_rawDesc = "" +
 	"\n" +
 	"identities\x18\x04 \x01(\bR\n" +
 	"identities\x12\x1a\n" +
-	"\bto_files\x18\xf8\x05 \x01(\bR\atoFiles\"\xae\x01\n" +
+	"\bto_files\x18\xf8\x05 \x01(\bR\atoFiles\x12&\n" +
+	"\x0ereserved_names\x18\xfa\v \x01(\bR\rreservedNames\"\xae\x01\n" +
 	"\x0fKeyExportAnswer\x12&\n" +
 	"\x04keys\x18\x01 \x03(\v2\x12.ashlar.v1.KeyInfoR\x04keys\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12\x16\n" +
@@ -1165,11 +1184,12 @@ const file_wire_replication_proto_rawDesc = "" +
 	"\n" +
 	"identities\x18\x04 \x03(\v2\x13.ashlar.v1.IdentityR\n" +
 	"identities\x12\x12\n" +
-	"\x04next\x18\x05 \x01(\tR\x04next\"t\n" +
+	"\x04next\x18\x05 \x01(\tR\x04next\"\xa6\x01\n" +
 	"\x11KeyStandbyRequest\x12/\n" +
 	"\astandby\x18\x01 \x01(\v2\x15.ashlar.v1.StandbyKeyR\astandby\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\tR\x06secret\x12\x16\n" +
-	"\x06remove\x18\x03 \x01(\bR\x06remove\"@\n" +
+	"\x06remove\x18\x03 \x01(\bR\x06remove\x120\n" +
+	"\breserved\x18\xfa\v \x01(\v2\x13.ashlar.v1.IdentityR\breserved\"@\n" +
 	"\x10KeyStandbyAnswer\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"-\n" +
 	"\x15KeyStandbyListRequest\x12\x14\n" +
@@ -1235,14 +1255,15 @@ var file_wire_replication_proto_depIdxs = []int32{
 	16, // 11: ashlar.v1.KeyExportAnswer.keys:type_name -> ashlar.v1.KeyInfo
 	17, // 12: ashlar.v1.KeyExportAnswer.identities:type_name -> ashlar.v1.Identity
 	4,  // 13: ashlar.v1.KeyStandbyRequest.standby:type_name -> ashlar.v1.StandbyKey
-	13, // 14: ashlar.v1.KeyStandbyAnswer.version:type_name -> ashlar.v1.Version
-	4,  // 15: ashlar.v1.KeyStandbyListAnswer.keys:type_name -> ashlar.v1.StandbyKey
-	13, // 16: ashlar.v1.KeyPromoteRequest.rejoined:type_name -> ashlar.v1.Version
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	17, // 14: ashlar.v1.KeyStandbyRequest.reserved:type_name -> ashlar.v1.Identity
+	13, // 15: ashlar.v1.KeyStandbyAnswer.version:type_name -> ashlar.v1.Version
+	4,  // 16: ashlar.v1.KeyStandbyListAnswer.keys:type_name -> ashlar.v1.StandbyKey
+	13, // 17: ashlar.v1.KeyPromoteRequest.rejoined:type_name -> ashlar.v1.Version
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_wire_replication_proto_init() }

@@ -274,19 +274,6 @@ func IsEmpty(source []byte) bool {
 	return len(source) == 0 || err == nil && d.Version == "" && len(d.Statement) == 0
 }
 
-// AllowedResources returns patterns, without the ARN's prefix, that match at least the resources that t allows to a user.
-func (t *Translation) AllowedResources(user string) (places []string) {
-	for _, s := range t.statements {
-		if s.Effect != allow {
-			continue
-		}
-		for _, resource := range s.widestResources() {
-			places = append(places, strings.ReplaceAll(strings.TrimPrefix(resource, resourcePrefix), "${"+UserNameKey+"}", user))
-		}
-	}
-	return places
-}
-
 // Problem describes the first part of the policy that the translation omitted, without the advice on import flags. It
 // returns "" if there is none.
 func (t *Translation) Problem() string {

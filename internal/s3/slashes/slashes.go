@@ -5,6 +5,7 @@
 //
 // The first gateway that serves a long name records its own rule for the bucket, and all gateways then follow the
 // record, whatever their flags are. The record is an empty object in protocol.GatewayBucket, so it needs no feature level.
+// The description of a bucket has the rule too, so that exports and replicas take it along.
 package slashes
 
 import (

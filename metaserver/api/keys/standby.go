@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -21,8 +22,8 @@ func (v *Verbs) Export(ctx context.Context, q *pb.KeyExportRequest) (*pb.KeyExpo
 	switch {
 	case q.GetIdentities() && q.GetId() != "":
 		return v.exportIdentity(ctx, q.GetId())
-	case q.GetIdentities():
-		return v.exportIdentities(ctx, q.GetAfter())
+	case q.GetIdentities(), q.GetReservedNames():
+		return v.exportIdentities(ctx, q)
 	case q.GetId() != "":
 		return v.exportSecret(ctx, q.GetId(), q.GetToFiles())
 	case !q.GetRevoked():
@@ -44,14 +45,20 @@ func (v *Verbs) Export(ctx context.Context, q *pb.KeyExportRequest) (*pb.KeyExpo
 	})
 }
 
-func (v *Verbs) exportIdentities(ctx context.Context, after string) (*pb.KeyExportAnswer, error) {
-	cursor, err := hex.DecodeString(after)
+func (v *Verbs) exportIdentities(ctx context.Context, q *pb.KeyExportRequest) (*pb.KeyExportAnswer, error) {
+	cursor, err := hex.DecodeString(q.GetAfter())
 	if err != nil {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "\"after\" must be the \"next\" of the previous page")
 	}
 	ans := &pb.KeyExportAnswer{}
-	return ans, v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, _ *record.Cluster, _ state.KeyTimes) error {
-		page, err := state.ListIdentities(r, &pb.IdentityListRequest{AllOwners: true, After: cursor})
+	return ans, v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, cluster *record.Cluster, _ state.KeyTimes) (err error) {
+		page := &pb.IdentityListAnswer{}
+		switch {
+		case !q.GetReservedNames():
+			page, err = state.ListIdentities(r, &pb.IdentityListRequest{AllOwners: true, After: cursor})
+		case cluster.GetSettings().GetFeatureLevel() >= state.OwnersLevel: // Until then, release 0.10 must be able to read an export.
+			page.Identities, page.Next, err = state.ListReservedNames(r, cursor)
+		}
 		ans.Identities, ans.Next = page.GetIdentities(), hex.EncodeToString(page.GetNext())
 		return err
 	})
@@ -112,6 +119,9 @@ func (v *Verbs) exportSecret(ctx context.Context, id string, toFiles bool) (*pb.
 
 // PutStandby stores a key of another cluster, with its secret encrypted, or deletes it.
 func (v *Verbs) PutStandby(ctx context.Context, q *pb.KeyStandbyRequest) (*pb.KeyStandbyAnswer, error) {
+	if q.GetReserved() != nil {
+		return v.reserveName(ctx, q.GetReserved())
+	}
 	info := q.GetStandby().GetKey()
 	put := &record.PutStandbyKey{Id: info.GetId()}
 	if !q.GetRemove() {
@@ -134,6 +144,17 @@ func (v *Verbs) PutStandby(ctx context.Context, q *pb.KeyStandbyRequest) (*pb.Ke
 		put.Row.Sealed = sealer.SealKey(key)
 	}
 	res, err := v.cfg.Propose(ctx, &record.Command{Body: &record.Command_PutStandbyKey{PutStandbyKey: put}})
+	return &pb.KeyStandbyAnswer{Version: res.GetVersion()}, err
+}
+
+func (v *Verbs) reserveName(ctx context.Context, x *pb.Identity) (*pb.KeyStandbyAnswer, error) {
+	err := v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(_ state.Reader, cluster *record.Cluster, _ state.KeyTimes) error {
+		return featurelevel.Check("the reserved name of another cluster", state.OwnersLevel, cluster.GetSettings().GetFeatureLevel())
+	})
+	if err != nil {
+		return nil, err
+	}
+	res, err := v.cfg.Propose(ctx, &record.Command{Body: &record.Command_PutStandbyKey{PutStandbyKey: &record.PutStandbyKey{Reserved: x}}})
 	return &pb.KeyStandbyAnswer{Version: res.GetVersion()}, err
 }
 

@@ -214,9 +214,13 @@ type Bucket struct {
 	// From feature level 5 on: if set, the changes of access after this version have only added rights.
 	RightsKeptSince *pb.Version `protobuf:"bytes,680,opt,name=rights_kept_since,json=rightsKeptSince,proto3" json:"rights_kept_since,omitempty"`
 	// From feature level 9 on.
-	SourceClock   *SourceClock `protobuf:"bytes,1190,opt,name=source_clock,json=sourceClock,proto3" json:"source_clock,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SourceClock *SourceClock `protobuf:"bytes,1190,opt,name=source_clock,json=sourceClock,proto3" json:"source_clock,omitempty"`
+	// From feature level 11 on: the owners from whom the bucket was handed over (state/bucket_owner.go).
+	PreviousOwners []string `protobuf:"bytes,1530,rep,name=previous_owners,json=previousOwners,proto3" json:"previous_owners,omitempty"`
+	// From feature level 11 on: the owner of the deleted bucket whose trash period, quota and redundancy the name has.
+	SettingsLeftBy string `protobuf:"bytes,1531,opt,name=settings_left_by,json=settingsLeftBy,proto3" json:"settings_left_by,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Bucket) Reset() {
@@ -501,6 +505,20 @@ func (x *Bucket) GetSourceClock() *SourceClock {
 	return nil
 }
 
+func (x *Bucket) GetPreviousOwners() []string {
+	if x != nil {
+		return x.PreviousOwners
+	}
+	return nil
+}
+
+func (x *Bucket) GetSettingsLeftBy() string {
+	if x != nil {
+		return x.SettingsLeftBy
+	}
+	return ""
+}
+
 // Returned is what a bucket knows about its deletion.
 type Returned struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -772,7 +790,7 @@ const file_record_bucket_proto_rawDesc = "" +
 	"\vcode_writes\x18\xd4\x02 \x01(\bR\n" +
 	"codeWrites\x12\x1e\n" +
 	"\n" +
-	"may_weaken\x18\xa0\v \x01(\bR\tmayWeaken\"\x8d\r\n" +
+	"may_weaken\x18\xa0\v \x01(\bR\tmayWeaken\"\xe2\r\n" +
 	"\x06Bucket\x12\"\n" +
 	"\rtrash_keep_ms\x18\x01 \x01(\x04R\vtrashKeepMs\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x1e\n" +
@@ -819,7 +837,9 @@ const file_record_bucket_proto_rawDesc = "" +
 	"\x0funfinished_fork\x18\xd6\x03 \x01(\v2\x19.ashlar.v1.UnfinishedForkR\x0eunfinishedFork\x122\n" +
 	"\x14redundancy_inherited\x18\xd7\x03 \x01(\bR\x13redundancyInherited\x12?\n" +
 	"\x11rights_kept_since\x18\xa8\x05 \x01(\v2\x12.ashlar.v1.VersionR\x0frightsKeptSince\x12A\n" +
-	"\fsource_clock\x18\xa6\t \x01(\v2\x1d.ashlar.record.v1.SourceClockR\vsourceClock\"\x9d\x01\n" +
+	"\fsource_clock\x18\xa6\t \x01(\v2\x1d.ashlar.record.v1.SourceClockR\vsourceClock\x12(\n" +
+	"\x0fprevious_owners\x18\xfa\v \x03(\tR\x0epreviousOwners\x12)\n" +
+	"\x10settings_left_by\x18\xfb\v \x01(\tR\x0esettingsLeftBy\"\x9d\x01\n" +
 	"\bReturned\x122\n" +
 	"\atenures\x18\x01 \x03(\v2\x18.ashlar.record.v1.TenureR\atenures\x12/\n" +
 	"\x13lacks_notifications\x18\x02 \x01(\bR\x12lacksNotifications\x12,\n" +

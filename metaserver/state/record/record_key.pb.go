@@ -369,7 +369,9 @@ type PutStandbyKey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// Not set: the row is removed.
-	Row           *StandbyKey `protobuf:"bytes,2,opt,name=row,proto3" json:"row,omitempty"`
+	Row *StandbyKey `protobuf:"bytes,2,opt,name=row,proto3" json:"row,omitempty"`
+	// From feature level 11 on, in place of id and row: as in KeyStandbyRequest.
+	Reserved      *pb.Identity `protobuf:"bytes,1530,opt,name=reserved,proto3" json:"reserved,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -414,6 +416,13 @@ func (x *PutStandbyKey) GetId() string {
 func (x *PutStandbyKey) GetRow() *StandbyKey {
 	if x != nil {
 		return x.Row
+	}
+	return nil
+}
+
+func (x *PutStandbyKey) GetReserved() *pb.Identity {
+	if x != nil {
+		return x.Reserved
 	}
 	return nil
 }
@@ -1263,7 +1272,7 @@ var File_record_key_proto protoreflect.FileDescriptor
 const file_record_key_proto_rawDesc = "" +
 	"\n" +
 	"\x10record_key.proto\x12\x10ashlar.record.v1\x1a\n" +
-	"wire.proto\x1a\x0ewire_key.proto\x1a\x16wire_replication.proto\"\xbd\x02\n" +
+	"wire.proto\x1a\x13wire_identity.proto\x1a\x0ewire_key.proto\x1a\x16wire_replication.proto\"\xbd\x02\n" +
 	"\x06PutKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12(\n" +
@@ -1298,10 +1307,11 @@ const file_record_key_proto_rawDesc = "" +
 	"\n" +
 	"StandbyKey\x12/\n" +
 	"\astandby\x18\x01 \x01(\v2\x15.ashlar.v1.StandbyKeyR\astandby\x12\x16\n" +
-	"\x06sealed\x18\x02 \x01(\fR\x06sealed\"O\n" +
+	"\x06sealed\x18\x02 \x01(\fR\x06sealed\"\x81\x01\n" +
 	"\rPutStandbyKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
-	"\x03row\x18\x02 \x01(\v2\x1c.ashlar.record.v1.StandbyKeyR\x03row\";\n" +
+	"\x03row\x18\x02 \x01(\v2\x1c.ashlar.record.v1.StandbyKeyR\x03row\x120\n" +
+	"\breserved\x18\xfa\v \x01(\v2\x13.ashlar.v1.IdentityR\breserved\";\n" +
 	"\rNoteKeyExport\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\bto_files\x18\xf8\x05 \x01(\bR\atoFiles\"\xf1\x02\n" +
@@ -1419,6 +1429,7 @@ var file_record_key_proto_goTypes = []any{
 	(*pb.Bindings)(nil),   // 15: ashlar.v1.Bindings
 	(*pb.Version)(nil),    // 16: ashlar.v1.Version
 	(*pb.StandbyKey)(nil), // 17: ashlar.v1.StandbyKey
+	(*pb.Identity)(nil),   // 18: ashlar.v1.Identity
 }
 var file_record_key_proto_depIdxs = []int32{
 	14, // 0: ashlar.record.v1.PutKey.grants:type_name -> ashlar.v1.Grant
@@ -1428,25 +1439,26 @@ var file_record_key_proto_depIdxs = []int32{
 	15, // 4: ashlar.record.v1.ImportKey.bindings:type_name -> ashlar.v1.Bindings
 	17, // 5: ashlar.record.v1.StandbyKey.standby:type_name -> ashlar.v1.StandbyKey
 	2,  // 6: ashlar.record.v1.PutStandbyKey.row:type_name -> ashlar.record.v1.StandbyKey
-	16, // 7: ashlar.record.v1.AccessCheck.at:type_name -> ashlar.v1.Version
-	6,  // 8: ashlar.record.v1.AccessCheck.objects:type_name -> ashlar.record.v1.CheckedObject
-	16, // 9: ashlar.record.v1.AccessCheck.trashed:type_name -> ashlar.v1.Version
-	16, // 10: ashlar.record.v1.RotateKey.if_version:type_name -> ashlar.v1.Version
-	15, // 11: ashlar.record.v1.BindKey.bindings:type_name -> ashlar.v1.Bindings
-	11, // 12: ashlar.record.v1.NoteKeyUses.uses:type_name -> ashlar.record.v1.KeyUse
-	14, // 13: ashlar.record.v1.Key.grants:type_name -> ashlar.v1.Grant
-	16, // 14: ashlar.record.v1.Key.version:type_name -> ashlar.v1.Version
-	16, // 15: ashlar.record.v1.Key.created:type_name -> ashlar.v1.Version
-	16, // 16: ashlar.record.v1.Key.rights_kept_since:type_name -> ashlar.v1.Version
-	13, // 17: ashlar.record.v1.Key.makers:type_name -> ashlar.record.v1.KeyMakers
-	13, // 18: ashlar.record.v1.Key.old_makers:type_name -> ashlar.record.v1.KeyMakers
-	16, // 19: ashlar.record.v1.Key.secret_revoked:type_name -> ashlar.v1.Version
-	15, // 20: ashlar.record.v1.Key.bindings:type_name -> ashlar.v1.Bindings
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	18, // 7: ashlar.record.v1.PutStandbyKey.reserved:type_name -> ashlar.v1.Identity
+	16, // 8: ashlar.record.v1.AccessCheck.at:type_name -> ashlar.v1.Version
+	6,  // 9: ashlar.record.v1.AccessCheck.objects:type_name -> ashlar.record.v1.CheckedObject
+	16, // 10: ashlar.record.v1.AccessCheck.trashed:type_name -> ashlar.v1.Version
+	16, // 11: ashlar.record.v1.RotateKey.if_version:type_name -> ashlar.v1.Version
+	15, // 12: ashlar.record.v1.BindKey.bindings:type_name -> ashlar.v1.Bindings
+	11, // 13: ashlar.record.v1.NoteKeyUses.uses:type_name -> ashlar.record.v1.KeyUse
+	14, // 14: ashlar.record.v1.Key.grants:type_name -> ashlar.v1.Grant
+	16, // 15: ashlar.record.v1.Key.version:type_name -> ashlar.v1.Version
+	16, // 16: ashlar.record.v1.Key.created:type_name -> ashlar.v1.Version
+	16, // 17: ashlar.record.v1.Key.rights_kept_since:type_name -> ashlar.v1.Version
+	13, // 18: ashlar.record.v1.Key.makers:type_name -> ashlar.record.v1.KeyMakers
+	13, // 19: ashlar.record.v1.Key.old_makers:type_name -> ashlar.record.v1.KeyMakers
+	16, // 20: ashlar.record.v1.Key.secret_revoked:type_name -> ashlar.v1.Version
+	15, // 21: ashlar.record.v1.Key.bindings:type_name -> ashlar.v1.Bindings
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_record_key_proto_init() }

@@ -94,7 +94,8 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 			"every, the interval is the shortest of these periods. off leaves the snapshots that exist.\n\n" +
 			"--website also takes redirect=https://HOST, or the JSON of `aws s3api put-bucket-website` with\n" +
 			"routing rules. It makes nothing public: that takes a policy or ACLs. See `ashlar website`.\n\n" +
-			"--owner gives the bucket to the keys of another owner. Its access control lists stay as they are.",
+			"--owner gives the bucket to the keys of another owner. The former owner loses its access. Keys\n" +
+			"of other owners that name the bucket need `ashlar key set KEY --rebind BUCKET`.",
 		Example: "  ashlar bucket set docs --trash 7d\n  ashlar bucket set docs --trash off\n" +
 			"  ashlar bucket set cache --copies 1 --dry-run\n  ashlar bucket set ledger --copies 5 --trash 30d\n  ashlar bucket set ledger --copies default\n" +
 			"  ashlar bucket set photos --code 6+3\n  ashlar bucket set backups --code auto --code-writes on\n  ashlar bucket set dumps --cut by-content",

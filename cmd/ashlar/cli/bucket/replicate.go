@@ -58,6 +58,7 @@ func ReplicateCommand(a *app.App) *cobra.Command {
 	flags.StringVar(&f.Hold, "hold", "", "let the source's lifecycle rules wait for this replication, as the feed's reader with this `name`")
 	flags.BoolVar(&f.Keys, "keys", false,
 		"also copy users, groups, roles, policies, providers, and the keys of clients with their secrets; the source's key needs the grant secrets")
+	flags.BoolVar(&f.AcceptWiderAccess, "accept-wider-access", false, "accept keys and users that a promotion would let into this cluster's own buckets")
 	flags.BoolVar(&f.AllowUnencrypted, "allow-unencrypted", false, "copy from a cluster that requires encryption at rest, although this one does not")
 	flags.BoolVar(&f.VisibleOnly, "visible-only", false, "accept that the source has buckets which its key does not see")
 	flags.BoolVar(&f.Purge, "purge", false, "also delete the versions that the source deletes by their id, or by lifecycle rules")

@@ -45,6 +45,7 @@ func replicatePromoteCommand(a *app.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&f.all, "all", false, "promote all replicated buckets")
+	cmd.Flags().BoolVar(&f.AcceptWiderAccess, "accept-wider-access", false, "also activate keys and users that get access to this cluster's own buckets")
 	cmd.Flags().BoolVar(&f.DryRun, "dry-run", false, "only show what would be activated")
 	cmd.Flags().BoolVar(&f.Overwrite, "overwrite", false, "also replace the settings, keys and identities that were made in this cluster")
 	return cmd

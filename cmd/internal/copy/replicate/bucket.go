@@ -60,6 +60,8 @@ type bucket struct {
 	sourceIsThorough bool
 	// settingsVersion is the version of the source bucket's settings that was last copied to the target.
 	settingsVersion client.Version
+	// slashRule was copied with them. It changes without their version.
+	slashRule string
 	// olderMissing counts the source's object versions that the target lacks although it has newer versions of the same
 	// objects.
 	olderMissing int

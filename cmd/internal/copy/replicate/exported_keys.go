@@ -32,6 +32,8 @@ var exportSource = protocol.ID([]byte("an Ashlar export"))
 // identityLine has a pb.Identity, or a pb.KeyInfo with its secret.
 type identityLine struct {
 	Identity json.RawMessage `json:"identity,omitempty"`
+	// Reserved is the pb.Identity of a reserved name.
+	Reserved json.RawMessage `json:"reserved,omitempty"`
 	Key      json.RawMessage `json:"key,omitempty"`
 	Secret   string          `json:"secret,omitempty"`
 }
@@ -59,7 +61,11 @@ func CollectIdentities(ctx context.Context, c *client.Client) (data []byte, note
 			for _, x := range after {
 				omitted.noteIdentity(x)
 			}
-			data, err = encodeIdentities(after, keys)
+			reserved, err := listReservedNames(ctx, ask)
+			if err != nil {
+				return nil, nil, err
+			}
+			data, err = encodeIdentities(after, reserved, keys)
 			return data, omitted.describe(), err
 		}
 		before = after
@@ -94,12 +100,18 @@ func fetchSecrets(ctx context.Context, ask askKeys, fetched map[string]*pb.KeyEx
 	return keys, nil
 }
 
-func encodeIdentities(all []*pb.Identity, keys []*pb.KeyExportAnswer) ([]byte, error) {
+func encodeIdentities(all, reserved []*pb.Identity, keys []*pb.KeyExportAnswer) ([]byte, error) {
 	out := bytes.NewBuffer([]byte{}) // not nil, even for a cluster without keys
 	encoder, options := json.NewEncoder(out), protojson.MarshalOptions{UseProtoNames: true}
 	for _, x := range all {
 		encoded, err := options.Marshal(withoutAdmin(x))
 		if err = cmp.Or(err, encoder.Encode(identityLine{Identity: encoded})); err != nil {
+			return nil, err
+		}
+	}
+	for _, x := range reserved {
+		encoded, err := options.Marshal(x)
+		if err = cmp.Or(err, encoder.Encode(identityLine{Reserved: encoded})); err != nil {
 			return nil, err
 		}
 	}
@@ -117,8 +129,12 @@ func decodeIdentities(data []byte) (all []*pb.KeyStandbyRequest, err error) {
 	for encoded := range bytes.Lines(data) {
 		var line identityLine
 		s := &pb.StandbyKey{Key: &pb.KeyInfo{}, Source: exportSource[:]}
+		q, isJSON := &pb.KeyStandbyRequest{Standby: s}, json.Unmarshal(encoded, &line) == nil
 		switch {
-		case json.Unmarshal(encoded, &line) != nil || (line.Identity == nil) == (line.Key == nil):
+		case isJSON && line.Reserved != nil:
+			q.Reserved = &pb.Identity{}
+			err = protojson.Unmarshal(line.Reserved, q.Reserved)
+		case !isJSON || (line.Identity == nil) == (line.Key == nil):
 			err = errors.New("it must be a JSON object with either an identity or a key")
 		case line.Key != nil:
 			err = protojson.Unmarshal(line.Key, s.Key)
@@ -131,7 +147,8 @@ func decodeIdentities(data []byte) (all []*pb.KeyStandbyRequest, err error) {
 			return nil, protocol.Errorf(protocol.Unsupported, "cannot read line %d of the export's identities; use the release that wrote it: %w",
 				len(all)+1, err)
 		}
-		all = append(all, &pb.KeyStandbyRequest{Standby: s, Secret: line.Secret})
+		q.Secret = line.Secret
+		all = append(all, q)
 	}
 	return all, nil
 }
@@ -152,6 +169,7 @@ func CompareIdentities(earlier, later []byte) (changes []string, err error) {
 		key, x := old.Standby.Key, old.Standby.Identity
 		title := "key " + strings.TrimSpace(key.GetId()+" "+key.GetName())
 		switch now := byID[key.GetId()]; {
+		case old.Reserved != nil:
 		case x != nil && now.GetStandby().GetIdentity() == nil:
 			changes = append(changes, identities.Title(x)+" was deleted")
 		case x != nil && !isSameIdentity(x, now.Standby.Identity):
@@ -167,9 +185,10 @@ func CompareIdentities(earlier, later []byte) (changes []string, err error) {
 	return changes, nil
 }
 
-// RestoreIdentities creates the identities and access keys that CollectIdentities has returned. Those that the cluster
-// has changed, revoked or deleted stay so, unless overwrite is set. It is idempotent.
-func RestoreIdentities(ctx context.Context, c *client.Client, data []byte, overwrite bool) (done []KeyPromotion, err error) {
+// RestoreIdentities creates the identities and access keys that CollectIdentities has returned for an export of these
+// buckets. Those that the cluster has changed, revoked or deleted stay so without Overwrite. It is idempotent.
+func (p Promoter) RestoreIdentities(ctx context.Context, data []byte, buckets []string) (done []KeyPromotion, err error) {
+	c := p.Target
 	all, err := decodeIdentities(data)
 	if err != nil {
 		return nil, err
@@ -185,9 +204,10 @@ func RestoreIdentities(ctx context.Context, c *client.Client, data []byte, overw
 	var standby []*pb.StandbyKey
 	for _, q := range all {
 		switch err := admin.New(c).SetStandbyKey(ctx, q); {
+		case err == nil && q.Reserved != nil:
 		case err == nil:
 			standby = append(standby, q.Standby)
-		case !isRefused(err):
+		case !isRefused(err) || q.Reserved != nil:
 			return done, err
 		default:
 			failed := listWaiting([]*pb.StandbyKey{q.Standby})[0]
@@ -195,7 +215,7 @@ func RestoreIdentities(ctx context.Context, c *client.Client, data []byte, overw
 			done = append(done, failed)
 		}
 	}
-	more, err := Promoter{Target: c, Overwrite: overwrite}.promoteKeysOf(ctx, standby, client.Version{}, nil)
+	more, err := p.promoteKeysOf(ctx, standby, buckets, client.Version{}, nil)
 	if err == nil {
 		_, err = forgetKeysOfExports(ctx, c)
 	}

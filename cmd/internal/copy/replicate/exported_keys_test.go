@@ -28,7 +28,7 @@ func TestKeysThroughAnExport(t *testing.T) {
 	}
 	expect := func(overwrite bool, outcome string) {
 		t.Helper()
-		done, err := RestoreIdentities(ctx, s.target, data, overwrite)
+		done, err := Promoter{Target: s.target, Overwrite: overwrite}.RestoreIdentities(ctx, data, nil)
 		if s.must(err); !slices.ContainsFunc(done, func(k KeyPromotion) bool { return k.ID == key.ID && k.Outcome == outcome }) {
 			t.Errorf("key %s should be %s: %+v", key.ID, outcome, done)
 		}
@@ -42,7 +42,7 @@ func TestKeysThroughAnExport(t *testing.T) {
 	expect(false, protocol.KeyKept)
 	expect(true, protocol.KeyAdded)
 
-	if _, err := RestoreIdentities(ctx, s.target, []byte(`{"key":{"id":"a","only_on_mondays":true}}`), false); protocol.KindOf(err) != protocol.Unsupported {
+	if _, err := (Promoter{Target: s.target}).RestoreIdentities(ctx, []byte(`{"key":{"id":"a","only_on_mondays":true}}`), nil); protocol.KindOf(err) != protocol.Unsupported {
 		t.Errorf("a key with an unknown field: %v", err)
 	}
 }

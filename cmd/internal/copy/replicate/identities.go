@@ -26,8 +26,17 @@ import (
 
 // listIdentities returns the source's identities. Bucket replication waits for it, so it must terminate regardless of
 // what the source sends.
-func listIdentities(ctx context.Context, ask askKeys) (all []*pb.Identity, err error) {
-	for q := (&pb.KeyExportRequest{Identities: true}); ; {
+func listIdentities(ctx context.Context, ask askKeys) ([]*pb.Identity, error) {
+	return readIdentityPages(ctx, ask, &pb.KeyExportRequest{Identities: true})
+}
+
+// listReservedNames returns the names of former users and roles that a cluster's policies may still admit.
+func listReservedNames(ctx context.Context, ask askKeys) ([]*pb.Identity, error) {
+	return readIdentityPages(ctx, ask, &pb.KeyExportRequest{ReservedNames: true})
+}
+
+func readIdentityPages(ctx context.Context, ask askKeys, q *pb.KeyExportRequest) (all []*pb.Identity, err error) {
+	for {
 		resp, err := ask(ctx, q)
 		if err != nil {
 			return nil, err
@@ -39,6 +48,32 @@ func listIdentities(ctx context.Context, ask askKeys) (all []*pb.Identity, err e
 			return all, nil
 		}
 	}
+}
+
+// copyReservedNames keeps a new user or role of the target from inheriting what the source's policies gave a former one. It
+// gives nobody access, so it does not wait for a promotion.
+func (k *keyCopy) copyReservedNames(ctx context.Context) error {
+	theirs, err := listReservedNames(ctx, k.askSource)
+	if err != nil || len(theirs) == 0 {
+		return err
+	}
+	own, err := listReservedNames(ctx, admin.New(k.Target).ExportKeys)
+	if err != nil {
+		return err
+	}
+	here := newIdentitySet()
+	for _, x := range own {
+		here.add(x)
+	}
+	for _, x := range theirs {
+		if here.byName[nameOf(x.GetKind(), x.GetOwner(), x.GetName())] != nil {
+			continue
+		}
+		if err := admin.New(k.Target).SetStandbyKey(ctx, &pb.KeyStandbyRequest{Reserved: x}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // copyIdentities replicates the given identities. It continues if one fails, and returns the first error.

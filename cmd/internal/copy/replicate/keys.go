@@ -83,7 +83,8 @@ func (r *replicator) copyKeys(ctx context.Context, source following) (k *keyCopy
 			failed = cmp.Or(failed, forgetStandbyKey(ctx, r.Target, id))
 		}
 	}
-	return k, failed
+	err = k.copyReservedNames(ctx)
+	return k, cmp.Or(failed, err)
 }
 
 // checkNotRestored refuses a source that was restored from a backup. Such a source lacks newer keys, and has keys that
@@ -361,7 +362,7 @@ func (p Promoter) promoteKeys(ctx context.Context, promoting []string) (done []K
 		if source := describeFollowing(heads, []byte(id)); len(source.replicated) > 0 || source.promoted == 0 && len(promoting) > 0 {
 			done = append(done, listWaiting(bySource[id])...)
 		} else {
-			more, err := p.promoteKeysOf(ctx, bySource[id], source.rejoined, unsent)
+			more, err := p.promoteKeysOf(ctx, bySource[id], source.buckets, source.rejoined, unsent)
 			if done = append(done, more...); err != nil {
 				return done, err
 			}
@@ -382,9 +383,16 @@ func listWaiting(standby []*pb.StandbyKey) (all []KeyPromotion) {
 	return all
 }
 
-// promoteKeysOf promotes the identities of one source, and then its keys.
-func (p Promoter) promoteKeysOf(ctx context.Context, standby []*pb.StandbyKey, rejoined client.Version, unsent map[string]bool) ([]KeyPromotion, error) {
+// promoteKeysOf promotes the identities of one source, and then its keys. buckets are those that came from that source.
+func (p Promoter) promoteKeysOf(
+	ctx context.Context, standby []*pb.StandbyKey, buckets []string, rejoined client.Version, unsent map[string]bool,
+) (_ []KeyPromotion, err error) {
 	m := p.newIdentityPromotion(rejoined, unsent, standby)
+	if !p.AcceptWiderAccess {
+		if m.gained, err = findGains(ctx, p.Target, standby, buckets); err != nil {
+			return nil, err
+		}
+	}
 	if err := m.run(ctx); err != nil {
 		return m.done, err
 	}
@@ -398,7 +406,9 @@ func (p Promoter) promoteKeysOf(ctx context.Context, standby []*pb.StandbyKey, r
 			known = client.Version{}
 		}
 		done, mayProceed := KeyPromotion{}, m.hasUserOf(key)
-		if !mayProceed {
+		if bucket := m.gained[key.GetId()]; bucket != "" {
+			done, mayProceed = KeyPromotion{ID: key.GetId(), Name: key.GetName(), Outcome: KeyFailed, Why: describeGain(bucket)}, false
+		} else if !mayProceed {
 			done, mayProceed = p.tryWithoutUser(ctx, key, known)
 		}
 		if mayProceed {

@@ -30,6 +30,8 @@ type Promoter struct {
 	Target *client.Client
 	// Overwrite also replaces the settings and keys that were made at the target.
 	Overwrite bool
+	// AcceptWiderAccess also activates the keys and identities that get access to the target's own buckets.
+	AcceptWiderAccess bool
 	// DryRun reports what would be done, without changing anything.
 	DryRun bool
 }

@@ -38,6 +38,8 @@ type identityPromotion struct {
 	standby map[string]*pb.StandbyKey
 	// deleted has the ids of the identities that the source has deleted.
 	deleted []string
+	// gained is the result of findGains.
+	gained map[string]string
 	// ofOperators has the ids of the groups with the grant admin, and of their providers.
 	ofOperators map[string]bool
 	// arrived has the ids of the source's identities that are identical at both sites. needed has the ids whose standby
@@ -190,6 +192,9 @@ func (m *identityPromotion) promote(ctx context.Context, x *pb.Identity) (outcom
 			return KeyFailed, fmt.Sprintf("it is left out, because its %s %s is missing here or differs from the source",
 				kind.Name(), protocol.Quote(name)), nil
 		}
+	}
+	if bucket := m.gained[identities.StandbyID(x.GetId())]; bucket != "" {
+		return KeyFailed, describeGain(bucket), nil
 	}
 	next := proto.CloneOf(x)
 	switch outcome = protocol.KeyChanged; {

@@ -46,6 +46,8 @@ type Config struct {
 	DryRun bool
 	// Keys also replicates access keys and IAM identities, for which Source needs the "secrets" permission.
 	Keys bool
+	// AcceptWiderAccess accepts keys and identities that a promotion would give access to the target's own buckets.
+	AcceptWiderAccess bool
 	// VisibleOnly accepts that the source has buckets which its key does not see.
 	VisibleOnly bool
 	// AllowUnencrypted accepts that the source requires encryption at rest, and the target does not.

@@ -96,11 +96,12 @@ func isShared(standby *pb.Standby, p *carry.BucketProperty, b client.Bucket) boo
 // refreshSettings replicates the source's settings if they have changed. It runs between reading a page of the change
 // feed and applying it, so the target's settings are at least as recent as the events that depend on them.
 func (b *bucket) refreshSettings(ctx context.Context) error {
-	source, err := b.Source.Bucket(ctx, b.name)
-	if err != nil {
+	var source pb.BucketGetAnswer
+	if err := b.Source.Ask(ctx, protocol.PathBucketGet, &pb.BucketGetRequest{Bucket: b.name}, &source); err != nil {
 		return atSource(err)
 	}
-	if err := b.noteEncryption(ctx, source.EncryptionRequired); err != nil || source.Version == b.settingsVersion {
+	isSame := pbversion.From(source.GetBucket().GetVersion()) == b.settingsVersion && source.GetBucket().GetSlashRule() == b.slashRule
+	if err := b.noteEncryption(ctx, source.GetEncryptionRequired()); err != nil || isSame {
 		return err
 	}
 	return b.followSettings(ctx)
@@ -142,8 +143,11 @@ func (b *bucket) followSettings(ctx context.Context) error {
 		if err := b.storeSettings(ctx, target, change, next); err != nil {
 			return err
 		}
+		if err := carry.CopySlashRule(ctx, b.Target, b.name, source.info); err != nil {
+			return err
+		}
 	}
-	b.succeeds = false
+	b.succeeds, b.slashRule = false, source.info.GetSlashRule()
 	b.versioned, b.sourceIsThorough = source.Versioning != client.VersioningOff, source.standby.GetThorough()
 	if b.settingsVersion = source.Version; len(source.unknown) > 0 {
 		b.settingsVersion = client.Version{} // The key may get the right at any time.

@@ -75,7 +75,7 @@ func (r *replicator) survey(ctx context.Context) (names []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	keys, keysLack, keysNote := r.surveyKeys(ctx, source)
+	keys, keysLack, keysNote := r.surveyKeys(ctx, source, names)
 	found := &Survey{
 		Lacks: joinLines(hiddenLack, keysLack), Notes: joinLines(hiddenNote, publishedNote, onlyHereNote, keysNote),
 		Keys: len(keys.current), Identities: keys.waitingIdentities,
@@ -130,7 +130,7 @@ func (r *replicator) findHidden(ctx context.Context) (lack, note string, err err
 		"name the buckets with --include, or accept it with --visible-only", "", nil
 }
 
-func (r *replicator) surveyKeys(ctx context.Context, source following) (k *keyCopy, lack, note string) {
+func (r *replicator) surveyKeys(ctx context.Context, source following, chosen []string) (k *keyCopy, lack, note string) {
 	switch {
 	case !r.Keys && len(source.replicated) > 0 && r.hasStandbyKeys(ctx):
 		return &keyCopy{}, "", "without --keys, the keys that earlier runs have copied grow stale; a promotion would also bring those that were revoked since"
@@ -144,6 +144,9 @@ func (r *replicator) surveyKeys(ctx context.Context, source following) (k *keyCo
 	if err != nil {
 		lacks = append(lacks, "not all keys are copied: "+err.Error())
 	}
+	if lack := k.describeGains(ctx, slices.Concat(chosen, source.buckets)); lack != "" {
+		lacks = append(lacks, lack)
+	}
 	if len(k.stillInForce) > 0 {
 		lacks = append(lacks, "the source has revoked, deleted, disabled or restricted these, and they stay in force until you do that here: "+nameSome(k.stillInForce))
 	}
@@ -156,9 +159,9 @@ func (r *replicator) surveyKeys(ctx context.Context, source following) (k *keyCo
 
 // following summarizes the replication state of all buckets that a cluster replicates from one source.
 type following struct {
-	// replicated has the buckets that are not promoted, and promoted counts the others.
-	replicated []string
-	promoted   int
+	// buckets has all of them, replicated those that are not promoted, and promoted counts the others.
+	buckets, replicated []string
+	promoted            int
 	// rejoined is the newest Config.Rejoin. position is the source's newest version that a replicated bucket has seen.
 	rejoined, position client.Version
 }
@@ -176,6 +179,7 @@ func describeFollowing(heads map[string]*pb.Replica, source []byte) (f following
 				f.position = v
 			}
 		}
+		f.buckets = append(f.buckets, bucket)
 		if v := pbversion.From(head.GetRejoined()); f.rejoined.Less(v) {
 			f.rejoined = v
 		}

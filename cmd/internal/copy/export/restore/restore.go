@@ -94,7 +94,20 @@ func Import(ctx context.Context, cfg Config) ([]replicate.KeyPromotion, error) {
 		})
 		return nil, nil
 	}
-	return replicate.RestoreIdentities(ctx, cfg.Client, keys, cfg.Overwrite)
+	return cfg.restoreIdentities(ctx, keys)
+}
+
+func (cfg Config) restoreIdentities(ctx context.Context, keys []byte) ([]replicate.KeyPromotion, error) {
+	exported, err := cfg.Export.Buckets(ctx, cfg.Run)
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, b := range exported {
+		names = append(names, b.Name)
+	}
+	promoter := replicate.Promoter{Target: cfg.Client, Overwrite: cfg.Overwrite, AcceptWiderAccess: cfg.AcceptWiderAccess}
+	return promoter.RestoreIdentities(ctx, keys, names)
 }
 
 func checkParallel(n int) error {
