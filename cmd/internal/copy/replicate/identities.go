@@ -138,7 +138,11 @@ func hasChangedSince(x *pb.Identity, v client.Version) bool {
 }
 
 func deleteIdentity(ctx context.Context, c *client.Client, x *pb.Identity) error {
-	return admin.New(c).DeleteIdentity(ctx, &pb.IdentityDeleteRequest{Identity: identities.Ref(x), IfVersion: x.GetVersion()})
+	err := admin.New(c).DeleteIdentity(ctx, &pb.IdentityDeleteRequest{Identity: identities.Ref(x), IfVersion: x.GetVersion()})
+	if x.GetKind() == identities.Limit && errors.Is(err, client.ErrNotFound) {
+		return nil // It was deleted with its user.
+	}
+	return err
 }
 
 // identitySet finds identities by id, and by the name under which others refer to them.
