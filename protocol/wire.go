@@ -210,7 +210,7 @@ const (
 	PathKeyPromote     = "/v1/key/promote"
 	// PathQuery forwards a request of STS or IAM.
 	PathQuery = "/v1/query"
-	// PathKeySet makes the key of a user inactive, or active again.
+	// PathKeySet makes a key inactive, or active again.
 	PathKeySet = "/v1/key/set"
 	// Paths with which console users manage their own access keys.
 	PathOwnKeyCreate = "/v1/own-key/create"

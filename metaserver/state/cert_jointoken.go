@@ -112,7 +112,7 @@ func (a *applier) hasMakerExpired(t *record.JoinToken) bool {
 	}
 	maker := ClientKey{t.MadeWith, &record.Key{}}
 	a.load(keyClientKey(maker.ID), maker.Key)
-	return maker.HasEnded(KeyTimes{UnixMs: a.nowUnixMs, ElapsedMs: int64(a.cluster.ElapsedMs)})
+	return isInactiveWithoutUser(maker.Key) || maker.HasEnded(KeyTimes{UnixMs: a.nowUnixMs, ElapsedMs: int64(a.cluster.ElapsedMs)})
 }
 
 // useJoinToken spends one use of a join token to authorize a certificate for a public key. A retry with the same key
@@ -125,7 +125,7 @@ func (a *applier) useJoinToken(q *record.UseJoinToken) *record.Result {
 	case a.hasExpired(t):
 		return a.refuse(protocol.Unauthorized, "the join token has expired; `ashlar token create` makes a new one")
 	case a.hasMakerExpired(t):
-		return a.refuse(protocol.Unauthorized, "the key that made the join token has expired; `ashlar token create` makes a new token")
+		return a.refuse(protocol.Unauthorized, "the key that made the join token has expired or is inactive; `ashlar token create` makes a new token")
 	case slices.ContainsFunc(t.Keys, func(used []byte) bool { return bytes.Equal(used, q.Key) }):
 		return a.success()
 	case len(t.Keys) >= int(t.Uses):

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -28,10 +29,10 @@ type userKey interface {
 	GetSelfMade() bool
 }
 
-func validateUserOfKey(k userKey, grants []*pb.Grant, inactive bool) error {
+func validateUserOfKey(k userKey, grants []*pb.Grant) error {
 	if k.GetUserId() == "" {
-		if k.GetSelfMade() || inactive {
-			return invalidIdentity("only the key of a user can be inactive or paused; revoke any other")
+		if k.GetSelfMade() {
+			return invalidIdentity("only the key of a user can be paused; revoke any other")
 		}
 		return nil
 	}
@@ -168,13 +169,21 @@ func (a *applier) describeRights(k *record.Key) (rights []string) {
 
 func validateSetKey(q *record.SetKey) error { return validateKeyID(q.Id) }
 
-// setKey makes the key of a user inactive, or active again.
+// guardInactive refuses an inactive key without a user while a metaserver may run that would still accept it.
+func (a *applier) guardInactive(k userKey, inactive bool) error {
+	if inactive && k.GetUserId() == "" && a.level() < featurelevel.InactiveKeys {
+		return invalidIdentity("until the upgrade is finalized, only the key of a user can be inactive; run `ashlar cluster upgrade finalize`, or revoke the key")
+	}
+	return nil
+}
+
+// setKey makes a key inactive, or active again.
 func (a *applier) setKey(q *record.SetKey) *record.Result {
 	row := &record.Key{}
 	if !a.load(keyClientKey(q.Id), row) {
 		return a.refuseMissingKey(q.Id)
 	}
-	if err := validateUserOfKey(row, nil, q.Inactive); err != nil {
+	if err := a.guardInactive(row, q.Inactive); err != nil {
 		return a.refuseWith(err)
 	}
 	if q.ByOwner && row.Inactive && !row.InactiveByOwner && !q.Inactive {
@@ -228,6 +237,16 @@ func IsKeyPaused(cluster *record.Cluster, k ClientKey, user Identity, now KeyTim
 	return k.SelfMade && (account == nil || now.areAt(AddWait(account.SignedInUnixMs, uint64(period)), account.SignedInElapsedMs+period))
 }
 
+func isInactiveWithoutUser(k *record.Key) bool { return k.Inactive && k.UserId == "" }
+
+// CheckActive returns Unauthorized if the key is inactive.
+func (k ClientKey) CheckActive() error {
+	if k.Inactive {
+		return protocol.RefusedKey.Errorf("the key %s is inactive; make it active again, or use another key", k.ID)
+	}
+	return nil
+}
+
 // UserOfKey returns the user of a key that has one. The error is Unauthorized if the key is inactive or paused, or if
 // the user or its provider is disabled.
 func UserOfKey(r Reader, cluster *record.Cluster, k ClientKey, now KeyTimes) (Identity, error) {
@@ -235,7 +254,7 @@ func UserOfKey(r Reader, cluster *record.Cluster, k ClientKey, now KeyTimes) (Id
 	switch {
 	case err != nil:
 	case k.Inactive:
-		err = protocol.RefusedKey.Errorf("the key %s is inactive; make it active again, or use another key", k.ID)
+		err = k.CheckActive()
 	case IsKeyPaused(cluster, k, user, now):
 		err = cmp.Or(CheckEnabled(r, user),
 			error(protocol.RefusedKey.Errorf("the key %s is paused, because the %s has not signed in for too long; sign in to the console to resume it",

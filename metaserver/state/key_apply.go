@@ -74,7 +74,7 @@ func validatePutKey(q *record.PutKey) error {
 	if err := validateKeyRights(q, q.KeepMs); err != nil {
 		return err
 	}
-	if err := cmp.Or(validateBindings(q.Bindings), validateUserOfKey(q, q.Grants, false), validateSealed(q.Sealed)); err != nil {
+	if err := cmp.Or(validateBindings(q.Bindings), validateUserOfKey(q, q.Grants), validateSealed(q.Sealed)); err != nil {
 		return err
 	}
 	return access.CheckID(q.Id)
@@ -120,7 +120,7 @@ func (a *applier) guardKeyRights(c *record.Command) error {
 			return protocol.Errorf(protocol.InvalidArgument, "a grant must have one or more known verbs, not %#x", g.GetVerbs())
 		}
 	}
-	return nil
+	return a.guardInactive(c.GetImportKey(), c.GetImportKey().GetInactive())
 }
 
 // guardKey refuses a command whose key may have expired or been revoked since it was checked.

@@ -16,7 +16,7 @@ import (
 // later (key_tombstones.go).
 
 func validateImportKey(q *record.ImportKey) error {
-	if err := cmp.Or(validateKeyRights(q, q.KeepMs), validateBindings(q.Bindings), validateUserOfKey(q, q.Grants, q.Inactive)); err != nil {
+	if err := cmp.Or(validateKeyRights(q, q.KeepMs), validateBindings(q.Bindings), validateUserOfKey(q, q.Grants)); err != nil {
 		return err
 	}
 	if q.IfVersion == nil || len(q.Sealed) > 0 {

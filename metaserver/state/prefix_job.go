@@ -144,7 +144,10 @@ func (a *applier) admitStep(begun protocol.Version) *record.PrefixJob {
 // with the same id was created since, because that key may have other permissions.
 func (a *applier) isKeyRevokedSince(id string, since protocol.Version) bool {
 	key := &record.Key{}
-	return !a.load(keyClientKey(id), key) || since.Less(VersionFromPB(key.Created)) || since.Less(VersionFromPB(key.SecretRevoked))
+	if !a.load(keyClientKey(id), key) || isInactiveWithoutUser(key) { // hasActorEnded judges the key of a user.
+		return true
+	}
+	return since.Less(VersionFromPB(key.Created)) || since.Less(VersionFromPB(key.SecretRevoked))
 }
 
 // mustKeep reports whether an object was written after the job began.

@@ -63,7 +63,7 @@ func (v *Verbs) RevokeKey(ctx context.Context, q *pb.KeyRevokeRequest) (*pb.KeyR
 	return changeKey(ctx, v, q, v.cfg.Keys.Revoke)
 }
 
-// SetKey makes the key of a user inactive, or active again.
+// SetKey makes a key inactive, or active again.
 func (v *Verbs) SetKey(ctx context.Context, q *pb.KeySetRequest) (*pb.KeySetAnswer, error) {
 	if err := v.cfg.Keys.RequireRecentSignIn(ctx); err != nil {
 		return nil, err

@@ -16,9 +16,12 @@ import (
 // This file resolves the permissions of a key or an STS session. They are read for each request, so a session token
 // grants none by itself.
 
-// resolveKey resolves the permissions of an unexpired access key. It returns Unauthorized if the key's user may not
-// currently use it.
+// resolveKey resolves the permissions of an unexpired access key. It returns Unauthorized if the key is inactive, or
+// its user may not currently use it.
 func (v *Verbs) resolveKey(r state.Reader, cluster *record.Cluster, k state.ClientKey, now state.KeyTimes) (*Holder, error) {
+	if err := k.CheckActive(); err != nil {
+		return nil, err
+	}
 	if k.UserId == "" {
 		return v.HolderOf(k, state.PresentVersion(cluster)), nil
 	}
@@ -88,7 +91,7 @@ func (v *Verbs) resolveSessionOfKey(r state.Reader, cluster *record.Cluster, id 
 	if err != nil {
 		return nil, err
 	}
-	if k.UserId != "" {
+	if k.UserId != "" || k.Inactive {
 		return v.resolveKey(r, cluster, k, now)
 	}
 	rights := v.rightsOfKey(k)

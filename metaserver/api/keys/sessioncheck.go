@@ -175,6 +175,8 @@ func (v *Verbs) checkParentKey(r state.Reader, cluster *record.Cluster, s *Sessi
 		return protocol.RefusedKey.Errorf("its key %s has expired", k.ID)
 	case s.keyMark != markSecret(k.Sealed) && (!k.HasOldSecret(now) || s.keyMark != markSecret(k.OldSealed)):
 		return protocol.RefusedKey.Errorf("its key %s has another secret", k.ID)
+	case k.Inactive:
+		return k.CheckActive()
 	case k.UserId != "":
 		if _, err := state.UserOfKey(r, cluster, k, now); err != nil {
 			return err

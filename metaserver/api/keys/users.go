@@ -67,7 +67,7 @@ func (f keyFilter) page(r state.Reader, after string, limit int) ([]state.Client
 	return state.ListKeysIf(r, after, limit, f.matches)
 }
 
-// Set makes the key of a user inactive, or active again.
+// Set makes a key inactive, or active again.
 func (v *Verbs) Set(ctx context.Context, q *pb.KeySetRequest) (*pb.KeySetAnswer, error) {
 	return v.set(ctx, &record.SetKey{Id: q.GetId(), Inactive: q.GetInactive()})
 }

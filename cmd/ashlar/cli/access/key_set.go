@@ -68,7 +68,7 @@ func keySetCommand(a *app.App) *cobra.Command {
 		},
 	}
 	rights.bindChangeable(cmd)
-	cmd.Flags().BoolVar(&inactive, "inactive", false, "refuse this key of a user until --inactive=false")
+	cmd.Flags().BoolVar(&inactive, "inactive", false, "refuse this key and its sessions until --inactive=false")
 	cmd.Flags().StringArrayVar(&rebind, "rebind", nil, "let the key reach this `bucket`, which has got another owner since the key named it")
 	return cmd
 }
