@@ -4,7 +4,7 @@
 #   ashlar apply setup.yaml                change it
 #   ashlar server DIR --setup setup.yaml   change it at each start
 #
-# Every section and every setting is optional. What this file does not name stays as it is, and nothing is deleted.
+# Every section and every setting is optional. Access that you remove from this file ends, but nothing is deleted.
 # This example needs the environment variable APP_SECRET_KEY.
 
 cluster:

@@ -177,7 +177,7 @@ func failOver(w *world) bool {
 	}
 	rejoin := s.promote()
 	if w.fullKey != replicatorKey && w.rejoin == "" {
-		s.run("apply", s.writeSetup(true))
+		s.run("apply", s.writeSetup(true), "--overwrite")
 	}
 	w.active, w.standby, w.rejoin, w.mustRejoin = s, old, rejoin, true
 	w.rejoinLags = false

@@ -16,16 +16,11 @@ func TestReplacedFirstKey(t *testing.T) {
 	t.Parallel()
 	m := NewMachine(t, ashlar, nil)
 	plain := m.Env
-	expectFinding := func(ids ...string) {
+	expectFinding := func(want bool) {
 		t.Helper()
 		out, _ := m.Try("doctor", "-o", "json")
-		if out == "" || strings.Count(out, "replaced-first-key") != len(ids) {
-			t.Fatalf("want findings for %q:\n%s", ids, out)
-		}
-		for _, id := range ids {
-			advice := "ashlar key revoke " + id
-			expect(t, out, advice)
-			wait.Until(t, "the log says "+advice, func() bool { return strings.Contains(m.Log(), advice) })
+		if out == "" || strings.Contains(out, "setup-differs") != want {
+			t.Fatalf("want a finding: %t\n%s", want, out)
 		}
 	}
 	restartWith := func(id string) {
@@ -34,17 +29,28 @@ func TestReplacedFirstKey(t *testing.T) {
 		m.Start("data")
 	}
 	printed := m.Start("data").AccessKey
-	expectFinding()
+	expectFinding(false)
 	restartWith("one")
-	expectFinding()
+	expectFinding(false)
 	if keys := m.Run("key", "list"); strings.Contains(keys, printed) {
 		t.Fatalf("the former first key is valid:\n%s", keys)
 	}
 	m.Run("key", "set", "one", "--name", "backups")
 	restartWith("two")
-	expectFinding()
-	restartWith("one") // These settings may be the older ones, so they revoke nothing.
-	expectFinding("two")
-	m.Run("key", "revoke", "two")
-	expectFinding()
+	expectFinding(false)
+	restartWith("one")
+	expectFinding(false)
+	if keys := m.Run("key", "list"); strings.Contains(keys, "first key") {
+		t.Fatalf("the former first key is valid after a start with a key that exists:\n%s", keys)
+	}
+
+	// Unchanged settings may be the older ones, so they revoke nothing.
+	m.Run("key", "create", "--name", "first key", "--allow", "all:*")
+	restartWith("one")
+	expectFinding(true)
+	m.Run("key", "revoke", "first key")
+	wait.Until(t, "the finding ends", func() bool {
+		out, _ := m.Try("doctor", "-o", "json")
+		return out != "" && !strings.Contains(out, "setup-differs")
+	})
 }

@@ -40,7 +40,7 @@ func (s *runningServer) awaitFirstNodes(ctx context.Context, c *client.Client) {
 
 // lacksNodesForCode expects as many disks on each peer as on this machine.
 func (s *runningServer) lacksNodesForCode(ctx context.Context, c *client.Client) (bool, error) {
-	plan, err := s.cfg.Setup.Plan(ctx, c)
+	plan, err := s.setup().Plan(ctx, c)
 	if err != nil {
 		return false, err
 	}

@@ -294,7 +294,7 @@ func (s *runningServer) setUp(ctx context.Context, c *client.Client) error {
 			return err
 		}
 	}
-	done, err := s.cfg.Setup.Ensure(ctx, c)
+	done, err := s.setup().Ensure(ctx, c)
 	s.createdKeys = append(s.createdKeys, done.Secrets...)
 	s.setupSkipped = done.Skipped
 	s.client, s.setupChanges = c, append(s.setupChanges, done.Changes...)
@@ -304,21 +304,7 @@ func (s *runningServer) setUp(ctx context.Context, c *client.Client) error {
 	for _, warning := range done.Warnings {
 		s.logger.Warn(warning)
 	}
-	if err == nil {
-		s.warnOfReplacedKeys(ctx, c)
-	}
 	return err
-}
-
-// warnOfReplacedKeys does not stop the start, because a store that cannot write must still serve.
-func (s *runningServer) warnOfReplacedKeys(ctx context.Context, c *client.Client) {
-	warnings, err := s.cfg.Setup.MarkReplacedKeys(ctx, c)
-	for _, warning := range warnings {
-		s.logger.Warn(warning)
-	}
-	if err != nil {
-		s.logger.Warn("`ashlar doctor` may miss a replaced first key until the next start; check `ashlar key list`", "error", err)
-	}
 }
 
 func (s *runningServer) announce(ctx context.Context) error {

@@ -15,6 +15,8 @@ const (
 	setupPauseFactor = 20
 )
 
+func (s *runningServer) setup() *apply.Setup { return s.cfg.Setup.AtStartOf(s.machine.Name()) }
+
 // recordSetup keeps a finding for what the start has skipped, until the cluster is as the setup declares. It changes
 // nothing else, because that would undo an operator's commands at an unexpected time. The first attempt is made before
 // it returns, and the others by follow.
@@ -36,7 +38,7 @@ func (s *runningServer) recordSetup(ctx context.Context) (follow func() error) {
 				continue
 			}
 			began := time.Now()
-			if now, err := s.cfg.Setup.ListRemaining(ctx, s.client, s.setupSkipped); err == nil {
+			if now, err := s.setup().ListRemaining(ctx, s.client, s.setupSkipped); err == nil {
 				remaining, pause = now, max(minSetupPause, setupPauseFactor*time.Since(began))
 			}
 		}

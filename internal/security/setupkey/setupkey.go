@@ -1,5 +1,5 @@
 // Package setupkey derives the id of an access key that a setup file declares by name only. The CLI generates such ids,
-// and metaservers recognize them. It also has the names of a server's first key.
+// and metaservers recognize them. It also has the name of a server's first key.
 package setupkey
 
 import (
@@ -9,9 +9,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/access"
 )
 
-// FirstName is the name of the key that a server is started with. The key gets ReplacedName when the server is started with
-// another one, and metaservers report it until it is revoked or renamed.
-const FirstName, ReplacedName = "first key", "replaced first key"
+// FirstName is the name of the key that a server is started with.
+const FirstName = "first key"
 
 // DeriveID returns the id of the access key with this name. All machines derive the same id, so only one of them
 // creates the key, and after a revocation the key's tombstone prevents them from creating it again.

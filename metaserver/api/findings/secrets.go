@@ -63,9 +63,3 @@ func (j *judge) judgeWellKnownKeys() {
 			"anybody can sign in with MinIO's well-known default credentials, as %s", strings.Join(j.WellKnownKeys, " or "))
 	}
 }
-
-func (j *judge) judgeReplacedKeys() {
-	for _, id := range j.ReplacedKeys {
-		j.add(advice.ReplacedFirstKey, "key "+id, advice.RetireFirstKey(id), "the server was given a new first key, but the former one, %s, still works", id)
-	}
-}

@@ -15,13 +15,16 @@ import (
 
 // ApplyCommand makes `ashlar apply`.
 func ApplyCommand(a *app.App) *cobra.Command {
-	var dryRun, asJSON bool
+	var dryRun, asJSON, overwrite bool
 	cmd := &cobra.Command{
 		Use:   "apply FILE",
 		Short: "Create and update buckets, settings, keys, users and roles from a YAML file",
 		Long: "apply creates the buckets and keys of a YAML file, gives them its settings, and prints each change with\n" +
 			"the old and the new value. FILE - is standard input. A second run changes nothing.\n\n" +
-			"Settings that the file omits are unchanged, and nothing is deleted. apply checks the whole file first.\n" +
+			"The cluster remembers what the file at this path has declared. A key, user, group, role or provider that\n" +
+			"you remove from it is disabled, and a permission that you remove ends. Nothing is deleted. An unchanged\n" +
+			"line that would undo a change by hand is refused.\n\n" +
+			"Other settings that the file omits are unchanged. apply checks the whole file first.\n" +
 			"It changes nothing if a setting would discard existing data earlier, or if a key was revoked or has\n" +
 			"had its secret before. Then it prints the command that makes this change on purpose.\n\n" +
 			"  buckets:\n" +
@@ -61,10 +64,13 @@ func ApplyCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			own, _ := a.Key() // Opening the client reports an error.
+			wanted.Source.KeyInUse, wanted.Source.Overwrites = own.ID, overwrite
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error { return applySetup(cmd.Context(), a, c, wanted, dryRun) })
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the plan, and change nothing")
+	cmd.Flags().BoolVar(&overwrite, "overwrite", false, "also undo changes by hand, and end what a file lacks that seems to be the wrong one")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "the same as -o json")
 	return cmd
 }

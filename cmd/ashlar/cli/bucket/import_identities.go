@@ -10,6 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/minio/minioimport"
+	"github.com/ashlar/ashlar/cmd/internal/setup/apply"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -66,6 +67,7 @@ func importIdentities(ctx context.Context, a *app.App, file string, m minioimpor
 		archive, err = minioimport.Read(a.In)
 	} else {
 		archive, err = minioimport.Open(file)
+		m.Source = apply.IdentifyFile(file)
 	}
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@
 //   - A user is imported only with all its groups and policies, because each may have a Deny. Its keys are imported
 //     last.
 //   - An identity is not imported if its name already exists in this cluster with different content.
+//   - A later run creates nothing that was deleted here, and disables what its source has lost (run_source.go).
 //
 // MinIO's authorization rules were inferred from its responses. TestIdentitiesOfMinIO in package cli checks them
 // against a real server.

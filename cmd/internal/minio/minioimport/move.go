@@ -93,7 +93,7 @@ func (m Move) bringIdentities(ctx context.Context, store *miniofolder.Store, out
 		result.Problems = []Problem{{Kind: "archive", What: "no user, group, policy or key is imported: " + err.Error()}}
 		out.Lost++
 	default:
-		if result, err = m.importArchive(ctx, archive); err != nil {
+		if result, err = m.importArchive(ctx, archive, store.Layout().ID); err != nil {
 			return err
 		}
 		result.Problems = append(result.Problems, disabled...)
@@ -148,10 +148,10 @@ func (m Move) applySafeguards(archive *Archive, found Safeguards) (warnings []Pr
 	return warnings, nil
 }
 
-func (m Move) importArchive(ctx context.Context, archive *Archive) (Result, error) {
+func (m Move) importArchive(ctx context.Context, archive *Archive, deployment string) (Result, error) {
 	r, err := Import{
 		Client: m.Client, RootUser: m.Source.MinIO.RootUser, DryRun: m.DryRun || m.Verify, Overwrite: m.Overwrite,
-		AcceptWiderAccess: m.AcceptWiderAccess,
+		AcceptWiderAccess: m.AcceptWiderAccess, Source: deployment,
 	}.Run(ctx, archive)
 	if missing := r.Policies.Created + r.Groups.Created + r.Users.Created + r.Keys.Created; m.Verify && missing > 0 {
 		r.Problems = append(r.Problems, Problem{Kind: "archive", What: fmt.Sprintf("this cluster lacks %d of its policies, groups, users and keys; import again", missing)})

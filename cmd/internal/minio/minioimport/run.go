@@ -14,6 +14,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/internal/setup/apply"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -36,6 +37,9 @@ var Differences = []string{
 // client imports.
 type Import struct {
 	Client *client.Client
+	// Source identifies the MinIO, as by the path of its archive. With it, a run disables what an earlier one has imported
+	// and MinIO no longer has.
+	Source string
 	// RootUser is the name of MinIO's root user, which the archive does not contain. Without it, root's service
 	// accounts are skipped.
 	RootUser string
@@ -76,8 +80,9 @@ func nameOf(x *pb.Identity) nameHere { return nameHere{x.Kind, strings.ToLower(x
 
 type run struct {
 	Import
-	admin *admin.Client
-	plan  *plan
+	admin  *admin.Client
+	plan   *plan
+	memory *apply.Memory
 	// identities holds the tenant's identities, and keys all access keys of the cluster, as they were before the
 	// import.
 	identities map[nameHere]*pb.Identity
@@ -99,6 +104,9 @@ func (m Import) Run(ctx context.Context, a *Archive) (Result, error) {
 	r.plan = newPlan(a, m, time.Now())
 	r.result.Keys.LeftOut = r.plan.lostKeys
 	err := r.importAll(ctx)
+	if err == nil {
+		err = r.endRemoved(ctx)
+	}
 	r.result.Problems = r.plan.problems
 	slices.SortStableFunc(r.result.Problems, func(a, b Problem) int {
 		rank := func(p Problem) int {
@@ -131,7 +139,7 @@ func (r *run) readCluster(ctx context.Context) error {
 		}
 		r.keys[k.Id] = k
 	}
-	return nil
+	return r.recall(ctx)
 }
 
 func (r *run) importAll(ctx context.Context) error {
@@ -143,7 +151,6 @@ func (r *run) importAll(ctx context.Context) error {
 	if err := r.checkRoom(); err != nil {
 		return err
 	}
-	r.warnOfLeftovers()
 	if err := forEach(ctx, p.users, r.compareKeys); err != nil {
 		return err
 	}
@@ -223,6 +230,8 @@ func (r *run) compare(x *item) {
 	case x.failed:
 	case have == nil && x.want.Kind == identities.User && namesake != nil && namesake.User == "":
 		r.fail(x, "a key without a user has its name as id; revoke that key, and import with --overwrite")
+	case have == nil && !r.Overwrite && r.memory.WasDeclared(r.entryOf(x)):
+		r.fail(x, "it was deleted here; --overwrite imports it again")
 	case have == nil || findDifference(have, x.want) == "":
 	case have.Account != nil || have.Mirror != nil:
 		r.fail(x, "the %s belongs to an OIDC provider; rename or delete it", identities.Title(have))
@@ -404,8 +413,9 @@ func (r *run) pauseUsers(ctx context.Context) (map[nameHere]*pb.Identity, error)
 	})
 }
 
-// warnOfLeftovers warns of users and keys that an earlier import may have created, but that MinIO no longer has.
-func (r *run) warnOfLeftovers() {
+// warnOfLeftovers warns of users and keys that an earlier import may have created, but that MinIO no longer has. It skips
+// those that are reported already.
+func (r *run) warnOfLeftovers(reported map[apply.Entry]bool) {
 	users, keys := map[nameHere]bool{}, map[string]bool{}
 	for _, x := range r.plan.users {
 		users[nameOf(x.want)] = true
@@ -414,12 +424,13 @@ func (r *run) warnOfLeftovers() {
 		}
 	}
 	for name, x := range r.identities {
-		if x.Kind == identities.User && x.Description == description && !users[name] && !x.Disabled {
+		if x.Kind == identities.User && x.Description == description && !users[name] && !x.Disabled && !reported[apply.Entry{Kind: "user", Name: name.folded}] {
 			r.plan.warn("user", x.Name, "was imported before, and is not in this archive; `ashlar user delete` removes it")
 		}
 	}
 	for id, k := range r.keys {
-		if r.isOwn(k) && users[nameHere{identities.User, strings.ToLower(k.User)}] && !keys[id] && !k.Ended {
+		if r.isOwn(k) && users[nameHere{identities.User, strings.ToLower(k.User)}] && !keys[id] && !k.Ended && !k.Inactive &&
+			!reported[apply.Entry{Kind: "key", Name: id}] {
 			r.plan.warn("key", id, "is a key of the user %s here, and does not come from this archive; `ashlar key revoke` removes it", k.User)
 		}
 	}

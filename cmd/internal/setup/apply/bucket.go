@@ -81,6 +81,8 @@ func (s plainSetting) want(n node) (wanted[bucket], error) {
 type wantedBucket struct {
 	name     string
 	settings []wanted[bucket]
+	// isOfFlag is set for a bucket of --buckets, which no setup file declares.
+	isOfFlag bool
 }
 
 // parseBuckets reads a mapping from names to settings, or a list of names.

@@ -9,8 +9,10 @@
 //
 // Invariants:
 //
-//   - Anything that the setup file does not mention is left unchanged. No bucket, object or identity is ever
-//     deleted, and a key only with `revoked: true`.
+//   - The cluster remembers what each [Source] has declared. A line that has not changed since undoes no later change,
+//     unless it only restricts access.
+//   - Access that a source has declared ends when the source drops it. Anything else that it does not mention is left
+//     unchanged. No bucket, object or identity is ever deleted, and a key only with `revoked: true`.
 //   - No refusal is silent. [Setup.Apply] fails, and what [Setup.Ensure] skips becomes a finding through [Record].
 //   - A change that reduces how much existing data the cluster keeps is refused. The refusal names the command that
 //     makes the change.

@@ -20,6 +20,7 @@ const maxEntries = 1000
 
 // Setup is the desired state of a cluster.
 type Setup struct {
+	Source Source
 	// firstKey is the id of the key that a server is started with, or "".
 	firstKey string
 
@@ -40,14 +41,18 @@ type Surroundings struct {
 	Env func(name string) (string, bool)
 }
 
-// ReadFile is Parse for the file at path. Relative paths in it begin at its folder.
+// ReadFile is Parse for the file at path. Relative paths in it begin at its folder, and the path identifies the source.
 func ReadFile(path string, env func(string) (string, bool)) (*Setup, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "%w", err)
 	}
 	defer f.Close()
-	return Parse(path, f, Surroundings{filepath.Dir(path), env})
+	s, err := Parse(path, f, Surroundings{filepath.Dir(path), env})
+	if err == nil {
+		s.Source.Name = IdentifyFile(path)
+	}
+	return s, err
 }
 
 // Parse reads and checks a whole file. Its errors are InvalidArgument, begin with name, and name the line.

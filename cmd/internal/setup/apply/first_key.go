@@ -3,6 +3,7 @@ package apply
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -10,19 +11,64 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/security/setupkey"
-	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// planFormerFirstKeys revokes the first keys that a new one replaces. These steps come before its creation, so that a
-// crash cannot leave a former key valid. A machine with old settings creates no key, and so revokes none.
+// firstKeyNames include the name that release 0.10 gave to a former first key.
+var firstKeyNames = []string{setupkey.FirstName, "replaced first key"}
+
+// planFirstKey handles a first key that exists already. It replaces the former ones if the machine was last started with
+// another one, or with none. Otherwise these settings may be the older ones, so the revocations are refused.
+func (s *Setup) planFirstKey(ctx context.Context, p *Plan, c *client.Client) (err error) {
+	isFirstRefused := slices.ContainsFunc(p.Changes(), func(c Change) bool {
+		return s.firstKey != "" && c.ID == s.firstKey && isRefused(c) && p.old[p.declared.lineOf(c)] == ""
+	})
+	if s.Source.Machine == "" || isFirstRefused {
+		return nil
+	}
+	if p.firstKey, err = loadStatements(ctx, c, "first-keys"); err != nil {
+		return err
+	}
+	l, now := line{Entry{Kind: "machine", Name: s.Source.Machine}, "id"}, statement{value: digest(s.firstKey)}
+	before := p.firstKey.get(l)
+	p.firstKey.set(l, now)
+	if s.firstKey == "" {
+		return nil
+	}
+	current, err := admin.New(c).Key(ctx, s.firstKey)
+	if errors.Is(err, client.ErrNotFound) { // Its creation revokes the others.
+		return nil
+	} else if err != nil {
+		return err
+	}
+	revocations := &Plan{}
+	if err := s.planFormerFirstKeys(ctx, revocations, c); err != nil {
+		return err
+	}
+	isNew := before != now && before.value != ""
+	if isNew && !current.GetEnded() && !current.GetInactive() {
+		p.Warnings = append(p.Warnings, revocations.Warnings...)
+	} else {
+		for _, revocation := range revocations.steps {
+			change := &revocation.changes[0]
+			change.Name = change.ID
+			change.Refused = fmt.Sprintf("the first key is %s, but this other first key may still be in use; revoke it with `ashlar %s`, or keep it with `ashlar %s`",
+				s.firstKey, advice.Join(advice.WithName(change.ID, "key", "revoke")...),
+				advice.Join(advice.WithName(change.ID, "key", "set", "--name", "former-first-key")...))
+		}
+	}
+	p.steps = append(p.steps, revocations.steps...)
+	return nil
+}
+
+// planFormerFirstKeys revokes the first keys that another one replaces. For a new key, these steps come before its
+// creation, so that a crash cannot leave a former key valid.
 func (s *Setup) planFormerFirstKeys(ctx context.Context, p *Plan, c *client.Client) error {
 	operator := admin.New(c)
 	for k, err := range operator.Keys(ctx) {
 		if err != nil {
 			return err
 		}
-		if k.GetName() != setupkey.FirstName || k.GetUser() != "" || s.declares(c, k.GetId()) {
+		if !slices.Contains(firstKeyNames, k.GetName()) || k.GetUser() != "" || s.declares(c, k.GetId()) {
 			continue
 		}
 		if err := (wantedKey{name: k.GetName()}).planRevocation(ctx, p, operator, k.GetId(), k); err != nil {
@@ -35,38 +81,4 @@ func (s *Setup) planFormerFirstKeys(ctx context.Context, p *Plan, c *client.Clie
 
 func (s *Setup) declares(c *client.Client, id string) bool {
 	return slices.ContainsFunc(s.keys, func(k wantedKey) bool { return cmp.Or(k.id, setupkey.DeriveID(c.Cluster(), k.name)) == id })
-}
-
-// MarkReplacedKeys renames the first keys of earlier starts that are still valid, so that `ashlar doctor` reports them, and
-// returns a warning for each. They remain if the present first key existed before, and then nobody can tell which
-// machine has the newer settings.
-func (s *Setup) MarkReplacedKeys(ctx context.Context, c *client.Client) (warnings []string, err error) {
-	if s.firstKey == "" {
-		return nil, nil
-	}
-	operator := admin.New(c)
-	if _, err := operator.Key(ctx, s.firstKey); protocol.KindOf(err) == protocol.NotFound {
-		return nil, nil // These settings are the outdated ones.
-	}
-	for k, err := range operator.Keys(ctx) {
-		if err != nil {
-			return warnings, err
-		}
-		if k.GetUser() != "" || k.GetEnded() || k.GetName() != setupkey.FirstName && k.GetName() != setupkey.ReplacedName {
-			continue
-		}
-		name := setupkey.FirstName
-		if !s.declares(c, k.GetId()) {
-			name = setupkey.ReplacedName
-			warnings = append(warnings, fmt.Sprintf("the first key is now %s, but the former one, %s, still works; %s", s.firstKey, k.GetId(),
-				advice.Line(advice.RetireFirstKey(k.GetId())...)))
-		}
-		if name == k.GetName() {
-			continue
-		}
-		if _, err := operator.ImportKey(ctx, &pb.KeyImportRequest{Id: k.GetId(), Name: name, Update: true, KeepGrants: true}); err != nil {
-			return warnings, err
-		}
-	}
-	return warnings, nil
 }

@@ -241,5 +241,10 @@ func (w wantedIdentity) plan(ctx context.Context, p *Plan, s *Setup, sdk *client
 		}
 		return err
 	}, changes...)
+	disables := q.GetIfVersion() != nil && q.GetIdentity().GetDisabled() && !current.GetDisabled()
+	if disables && isRefused(changes[0]) && len(w.values) > 1 { // Taking access away must not wait for the rest.
+		w.values = slices.DeleteFunc(slices.Clone(w.values), func(v identitysetting.Value) bool { return v.Field.Name != "disabled" })
+		return w.plan(ctx, p, s, sdk)
+	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package apply
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/ashlar/ashlar/client/admin"
@@ -9,30 +8,31 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
+func (w world) deleteIdentity(kind pb.IdentityKind, name string) {
+	w.Helper()
+	w.check(admin.New(w.c).DeleteIdentity(w.Context(), &pb.IdentityDeleteRequest{Identity: &pb.IdentityRef{Kind: kind, Name: name}}))
+}
+
+// The cluster remembers only one of the groups, so the audit log must know of the other.
 func TestAStartCreatesNoDeletedIdentity(t *testing.T) {
 	w := startWorld(t)
 	w.apply("groups: {staff: {}}", "group staff: create")
-	w.check(admin.New(w.c).DeleteIdentity(t.Context(), &pb.IdentityDeleteRequest{Identity: &pb.IdentityRef{Kind: identities.Group, Name: "staff"}}))
-	s := w.parse("{groups: {staff: {}}, users: {ann: {groups: [staff]}, staff: {}}}")
-	r, err := s.Ensure(t.Context(), w.c)
-	if err != nil || lines(r.Changes) != "user staff: create" || !strings.Contains(lines(r.Skipped), "group staff: create: refused: it was deleted") {
-		t.Fatalf("%+v, %v", r, err)
-	}
-	w.apply("groups: {staff: {}}", "group staff: create")
-	if r, err = s.Ensure(t.Context(), w.c); err != nil || len(r.Skipped) > 0 || w.plan(s) != "" {
-		t.Errorf("after apply: %+v, %v", r, err)
-	}
+	w.byHand("groups: {old: {}}")
+	w.deleteIdentity(identities.Group, "staff")
+	w.deleteIdentity(identities.Group, "old")
+	const text = "{groups: {staff: {}, old: {}}, users: {ann: {groups: [staff]}, staff: {}}}"
+	skipped := []string{"group staff: create: refused: it was deleted", "group old: create: refused: it was deleted", "user ann: create"}
+	w.starts("a", text, "user staff: create", skipped...)
+	w.starts("a", text, "", skipped...)
+	w.byHand("groups: {staff: {}, old: {}}")
+	w.starts("a", text, "user ann: create\nuser ann: groups: none -> staff")
 }
 
 func TestADeletedIdentityStopsNeitherAStartNorADisabling(t *testing.T) {
 	w := startWorld(t)
 	const keep = `policies: {keep: {document: {Version: "2012-10-17", Statement: [{Effect: Deny, Action: "s3:*", Resource: "*"}]}}}`
-	_, err := w.parse("{"+keep+", users: {ann: {}}}").Apply(t.Context(), w.c)
-	w.check(err)
-	w.check(admin.New(w.c).DeleteIdentity(t.Context(), &pb.IdentityDeleteRequest{Identity: &pb.IdentityRef{Kind: identities.Policy, Name: "keep"}}))
-	s := w.parse("{" + keep + ", groups: {staff: {attach: keep}}, users: {ann: {groups: [staff], disabled: true}, bob: {groups: [staff]}}}")
-	r, err := s.Ensure(t.Context(), w.c)
-	if err != nil || lines(r.Changes) != "user ann: disabled: false -> true" || len(r.Skipped) != 4 {
-		t.Errorf("%+v, %v", r, err)
-	}
+	w.start("a", "{"+keep+", users: {ann: {}}}")
+	w.deleteIdentity(identities.Policy, "keep")
+	w.starts("a", "{"+keep+", groups: {staff: {attach: keep}}, users: {ann: {groups: [staff], disabled: true}, bob: {groups: [staff]}}}",
+		"user ann: disabled: false -> true", "policy keep: create", "group staff: create", "user ann: groups", "user bob: create")
 }

@@ -44,6 +44,8 @@ type wantedKey struct {
 	user string
 	// onlyNew applies the name and the grants only when the key is created; an existing key keeps its own.
 	onlyNew bool
+	// keepsName leaves the name of an existing key as it is.
+	keepsName bool
 	// isRevoked means that the key must not exist.
 	isRevoked bool
 }
@@ -230,6 +232,9 @@ func (k wantedKey) plan(ctx context.Context, p *Plan, s *Setup, c *client.Client
 	}
 	if current != nil && k.onlyNew {
 		q.Name, q.Grants = current.GetName(), current.GetGrants()
+	}
+	if current != nil && k.keepsName {
+		q.Name = current.GetName()
 	}
 	if current.GetEnded() {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("the key %s has expired; `ashlar key import --replace` gives it more time", q.Id))

@@ -60,8 +60,6 @@ func (k wantedKey) planRevocation(ctx context.Context, p *Plan, operator *admin.
 
 // planExpiry moves an expiry that cannot come from the declared period: it is too soon after the key's creation, or too
 // far from now. The period then counts from this change. An expired key stays so.
-//
-// A start must not do this, because its file may be older than the expiry, which an operator or a promotion may have set.
 func (k wantedKey) planExpiry(p *Plan, operator *admin.Client, subject Change, current *pb.KeyInfo) {
 	if k.keepMs == 0 || current.GetEndsUnixMs() == 0 || current.GetEnded() {
 		return
@@ -79,8 +77,5 @@ func (k wantedKey) planExpiry(p *Plan, operator *admin.Client, subject Change, c
 		})
 		return err
 	}
-	p.steps = append(p.steps, step{
-		run: run, changes: []Change{subject},
-		refusalAtStart: "the expiry of an existing key is left as it is, because the file may be older; to let the declared period begin now, run `ashlar apply` with the setup file",
-	})
+	p.add(run, subject)
 }

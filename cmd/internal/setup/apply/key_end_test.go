@@ -10,12 +10,6 @@ func TestTheFileEndsAKey(t *testing.T) {
 	w := startWorld(t)
 	const first = "keys: {app: {id: webapp, allow: 'all:*', expires: 30d}}"
 	w.apply(first, "key app: create with the id webapp", "key app: allow: none -> all:*", "key app: expires: never -> 30d")
-	for _, period := range []string{"90d", "7d"} {
-		r, err := w.parse(strings.Replace(first, "30d", period, 1)).Ensure(w.Context(), w.c)
-		if err != nil || len(r.Changes) > 0 || !strings.Contains(lines(r.Skipped), "expires: 30d -> "+period+": refused") {
-			t.Errorf("a start with %s: %v, %v", period, r, err)
-		}
-	}
 	w.apply(strings.Replace(first, "30d", "90d", 1), "key app: expires: 30d -> 90d")
 	shorter := w.parse(first)
 	r, err := shorter.Apply(w.Context(), w.c)

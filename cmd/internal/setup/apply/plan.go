@@ -1,7 +1,6 @@
 package apply
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -74,6 +73,17 @@ type Plan struct {
 	steps    []step
 	// skipsRefused makes Run warn of a bucket that its owner's quota or a move from MinIO refuses, and skip its remaining steps.
 	skipsRefused bool
+	// withholds is set if an old line is not applied. The cluster may then refuse a new line that depends on it.
+	withholds bool
+
+	// memory is nil if nothing is remembered. old has the lines of declared that are not new, each with the reason.
+	memory   *Memory
+	declared declaration
+	old      map[line]string
+	// firstKey has the first keys of the machines. It is nil unless a server starts.
+	firstKey *statements
+	// isMistaken is set if removals are refused because the source seems to be the wrong one.
+	isMistaken bool
 }
 
 // step is one action of a plan, with the changes that the action makes.
@@ -82,8 +92,8 @@ type step struct {
 	changes []Change
 	// bucket is set if run only adds to the draft of this bucket.
 	bucket *bucket
-	// refusalAtStart, unless it is empty, is why Ensure leaves the step to Apply.
-	refusalAtStart string
+	// ends is the line whose removal this step carries out, if any.
+	ends line
 }
 
 func (p *Plan) add(run func(context.Context, *Result) error, changes ...Change) {
@@ -127,26 +137,25 @@ func (p *Plan) Check() error {
 	return nil
 }
 
-// Plan compares the cluster with s, and changes nothing. c needs the role admin.
-func (s *Setup) Plan(ctx context.Context, c *client.Client) (*Plan, error) {
-	p := &Plan{}
+// compare adds a step to p for each difference between the cluster and s.
+func (s *Setup) compare(ctx context.Context, p *Plan, c *client.Client) error {
 	if err := planCluster(ctx, p, c, s.cluster); err != nil {
-		return nil, err
+		return err
 	}
-	if err := cmp.Or(s.checkWebhooksExist(ctx, c), planWebhooks(ctx, p, c, s.webhooks)); err != nil {
-		return nil, err
+	if err := planWebhooks(ctx, p, c, s.webhooks); err != nil {
+		return err
 	}
 	lowering, err := s.planLimits(ctx, p, c)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if err := planBuckets(ctx, p, c, s.buckets); err != nil {
-		return nil, err
+		return err
 	}
 	p.steps = append(p.steps, lowering...)
 	for _, w := range s.identities {
 		if err := w.plan(ctx, p, s, c); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	// Revocations come last, because the run itself may use such a key.
@@ -158,19 +167,22 @@ func (s *Setup) Plan(ctx context.Context, c *client.Client) (*Plan, error) {
 			if !k.isRevoked && p.refusesCreation("user", k.user) {
 				p.add(nil, Change{Kind: "key", Name: k.name, Refused: "its user cannot be created"})
 			} else if err := k.plan(ctx, p, s, c); err != nil {
-				return nil, err
+				return err
 			}
 		}
 	}
-	return p, nil
+	return nil
 }
 
 // Run makes the changes that are not refused, and adds them to r. It returns Changed if the plan is out of date.
 func (p *Plan) Run(ctx context.Context, r *Result) error {
 	for _, s := range p.listRunnable() {
 		switch err := s.run(ctx, r); {
-		case p.skipsRefused && (protocol.KindOf(err) == protocol.QuotaExceeded || movemark.IsRefusal(err)):
-			p.refuse(func(c Change) bool { return c.Kind == s.changes[0].Kind && c.Name == s.changes[0].Name }, protocol.AsError(err).Detail)
+		case p.skipsRefused && p.maySkip(s, err):
+			isOfEntry := func(c Change) bool {
+				return c.Kind == s.changes[0].Kind && c.Name == s.changes[0].Name && !isRefused(c)
+			}
+			p.refuse(isOfEntry, protocol.AsError(err).Detail)
 			s.changes[0].Refused = protocol.AsError(err).Detail
 			r.Warnings = append(r.Warnings, s.changes[0].String())
 		case err != nil && s.bucket != nil && len(s.changes) > 1:
@@ -184,6 +196,16 @@ func (p *Plan) Run(ctx context.Context, r *Result) error {
 	return nil
 }
 
+// maySkip reports whether a server starts although a step has failed with err.
+func (p *Plan) maySkip(s step, err error) bool {
+	if err == nil {
+		return false
+	}
+	refusals := []protocol.Kind{protocol.InvalidArgument, protocol.PreconditionFailed, protocol.Unauthorized, protocol.NotFound, protocol.Conflict}
+	dependsOnPast := p.withholds || s.ends != line{}
+	return protocol.KindOf(err) == protocol.QuotaExceeded || movemark.IsRefusal(err) || dependsOnPast && slices.Contains(refusals, protocol.KindOf(err))
+}
+
 // Apply brings the cluster to the desired state s. If any change is refused, it makes none, and returns the error of
 // Plan.Check.
 func (s *Setup) Apply(ctx context.Context, c *client.Client) (Result, error) {
@@ -193,20 +215,8 @@ func (s *Setup) Apply(ctx context.Context, c *client.Client) (Result, error) {
 // Ensure is the variant of Apply for server startup. The server must start even after an operator has revoked a key or
 // changed a setting, or a tenant has filled its quota, so a refused change is a warning. The server passes it on to [Record].
 func (s *Setup) Ensure(ctx context.Context, c *client.Client) (Result, error) {
-	rest, deleted, err := s.omitDeleted(ctx, c)
-	if err != nil {
-		return Result{}, err
-	}
-	return rest.converge(ctx, c, func(p *Plan) error {
+	return s.converge(ctx, c, func(p *Plan) error {
 		p.skipsRefused = true
-		for _, change := range deleted {
-			p.add(nil, change)
-		}
-		for _, s := range p.steps {
-			if s.refusalAtStart != "" {
-				s.changes[0].Refused = s.refusalAtStart
-			}
-		}
 		for _, change := range p.Changes() {
 			if isRefused(change) {
 				p.Warnings = append(p.Warnings, change.String())
@@ -229,7 +239,7 @@ func (s *Setup) converge(ctx context.Context, c *client.Client, admit func(*Plan
 					r.Warnings = append(r.Warnings, warning)
 				}
 			}
-			err = p.Run(ctx, &r)
+			err = p.runAndRemember(ctx, c, &r)
 			r.Skipped = slices.DeleteFunc(p.Changes(), func(c Change) bool { return !isRefused(c) })
 		}
 		if protocol.KindOf(err) != protocol.Changed || try == maxTries {

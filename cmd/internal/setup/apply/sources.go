@@ -62,7 +62,7 @@ func Load(from Sources) (s *Setup, err error) {
 		if err := s3.CheckBucketName(name); err != nil {
 			return nil, invalid("--buckets", err)
 		}
-		s.buckets = append(s.buckets, wantedBucket{name: name})
+		s.buckets = append(s.buckets, wantedBucket{name: name, isOfFlag: true})
 	}
 	key, err := from.readKey()
 	if err != nil || key.ID == "" {

@@ -1,0 +1,314 @@
+package apply
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/internal/setup/identitysetting"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+func (w world) file(name, text string) *Setup {
+	w.Helper()
+	s := w.parse(text)
+	s.Source.Name = name
+	return s
+}
+
+// start returns the changes and the refusals of a machine's start with the file setup.yaml.
+func (w world) start(machine, text string) (changes, skipped string) {
+	w.Helper()
+	r, err := w.file("setup.yaml", text).AtStartOf(machine).Ensure(w.Context(), w.c)
+	w.check(err)
+	return lines(r.Changes), lines(r.Skipped)
+}
+
+func (w world) starts(machine, text, wantChanges string, wantSkipped ...string) {
+	w.Helper()
+	changes, skipped := w.start(machine, text)
+	isAbsent := func(part string) bool { return !strings.Contains(skipped, part) }
+	if changes != wantChanges || slices.ContainsFunc(wantSkipped, isAbsent) || strings.Count(skipped, ": refused: ") != len(wantSkipped) {
+		w.Errorf("a start of %s with %s has made\n%s\nand skipped\n%s", machine, text, changes, skipped)
+	}
+}
+
+// byHand makes the changes of a file, and leaves nothing in the memory, as a command does.
+func (w world) byHand(text string) {
+	w.Helper()
+	p := &Plan{}
+	w.check(w.parse(text).compare(w.Context(), p, w.c))
+	w.check(p.Check())
+	w.check(p.Run(w.Context(), &Result{}))
+}
+
+// place is a setting in a setup file, with a declared value and the one that an operator then sets.
+type place struct{ declared, byHand string }
+
+func statementFor(effect, action, more string) string {
+	return fmt.Sprintf(`{Version: "2012-10-17", Statement: [{Effect: %s, Action: "%s", %s}]}`, effect, action, more)
+}
+
+func allowing(action string) string {
+	return statementFor("Allow", action, `Resource: "arn:aws:s3:::docs/*"`)
+}
+
+func trusting(user string) string {
+	return statementFor("Allow", "sts:AssumeRole", `Principal: {AWS: "arn:aws:iam::ashlar:user/`+user+`"}`)
+}
+
+func publicPolicy(bucket string) string {
+	return statementFor("Allow", "s3:GetObject", `Principal: "*", Resource: "arn:aws:s3:::`+bucket+`/*"`)
+}
+
+// fieldsIn returns the names that the parser lists when it refuses the field zzzzzz.
+func fieldsIn(t *testing.T, text string) []string {
+	_, err := parse(text)
+	message := fmt.Sprint(err)
+	first := strings.Index(message, ", ")
+	if !strings.Contains(message, "zzzzzz") || first < 0 {
+		t.Fatalf("%s: %v", text, err)
+	}
+	return strings.Split(message[strings.LastIndex(message[:first], " ")+1:], ", ")
+}
+
+// TestEverySettingIsRemembered takes all sections and fields from the parser. Each must be a line whose digest follows its
+// value, and which can be withheld.
+func TestEverySettingIsRemembered(t *testing.T) {
+	const (
+		isName   = "it names the entry"
+		isSecret = "the cluster refuses a former secret"
+		isOfFile = "it needs a file, and is the same line as without -file"
+		isText   = "it needs a file, and is remembered like every field of an identity"
+	)
+	exempt := map[string]string{
+		"keys id": isName, "keys id-env": isName, "keys key-file": isSecret, "keys secret-env": isSecret, "keys secret-file": isSecret,
+		"keys user": "it cannot change", "keys revoked": "it only ends access", "limits users owner": isName,
+		"providers ca-file": isText, "providers jwks-file": isText, "webhooks ca-file": "showWebhook has it",
+	}
+	words, numbers, sizes, days := place{"one", "two"}, place{"1", "2"}, place{"1MiB", "2MiB"}, place{"7d", "8d"}
+	switches, secrets := place{"false", "true"}, place{"APP_SECRET_KEY", "OTHER_SECRET"}
+	policies, urls := place{allowing("s3:*"), allowing("s3:GetObject")}, place{"'https://127.0.0.1:1'", "'https://127.0.0.1:2'"}
+	values := map[string]place{
+		"allow": {"'all:docs'", "'read:docs'"}, "policy": policies, "document": policies, "trust": {trusting("a"), trusting("b")},
+		"buckets policy": {publicPolicy("docs"), none}, "acl": {"public-read", "private"}, "ownership": {"ObjectWriter", "BucketOwnerEnforced"},
+		"disabled": switches, "lock": switches, "block-public-access": switches, "mirror": {"'p:a'", "'p:b'"}, "max-session": {"1h", "2h"},
+		"issuer": urls, "jwks-url": urls, "url": urls, "client-secret-env": secrets, "token-env": secrets, "format": {"s3", "minio"},
+		"webhooks buckets": {"[one]", "[two]"}, "code": {"off", "2+1"}, "code-writes": {"off", "on"}, "versioning": {"enabled", "suspended"},
+		"cut": {"fixed", "by-content"}, "compression": {"off", "better"}, "retention": {none, "'governance:1d'"},
+		"snapshots": {"off", "daily=7"}, "website": {"off", "index=index.html"}, "tags": {"{}", "{a: b}"},
+		"cors": {"[]", "[{origins: '*', methods: GET}]"}, "notifications": {"[]", "[{webhook: hook}]"},
+		"lifecycle": {"[{expire-after: 7d}]", "[{expire-after: 8d}]"},
+		"quota":     sizes, "bandwidth": sizes, "block-size": sizes, "batch": numbers, "copies": numbers, "quorum": numbers,
+		"requests": numbers, "quota-objects": numbers, "quota-buckets": numbers, "trash": days, "feed": days, "expires": days,
+		"gc-grace": days, "code-after": days, "recode-within": days, "pause-keys-after": days,
+	}
+	// The fields that an entry needs come from a merge, which the field under test overrides.
+	forms := map[string]string{
+		"cluster": "cluster: {%s}", "buckets": "buckets: {docs: {%s}}", "keys": "keys: {x: {<<: {allow: 'list:docs'}, %s}}",
+		"webhooks": "webhooks: {x: {<<: {url: 'https://127.0.0.1:3'}, %s}}", "users": "users: {x: {%s}}", "groups": "groups: {x: {%s}}",
+		"roles": "roles: {x: {<<: {trust: " + trusting("c") + "}, %s}}", "providers": "providers: {x: {<<: {issuer: 'https://127.0.0.1:3'}, %s}}",
+		"policies": "policies: {x: {<<: {document: " + allowing("s3:PutObject") + "}, %s}}",
+	}
+	sections := slices.DeleteFunc(fieldsIn(t, "zzzzzz: 1"), func(name string) bool { return name == "limits" })
+	for _, scope := range fieldsIn(t, "limits: {zzzzzz: 1}") {
+		sections, forms["limits "+scope] = append(sections, "limits "+scope), "limits: {"+scope+": {x: {%s}}}"
+	}
+	places := 0
+	for _, section := range sections {
+		if forms[section] == "" {
+			t.Fatalf("the section %s is not checked", section)
+		}
+		isOfIdentities := slices.ContainsFunc(identitysetting.All, func(k *identitysetting.Kind) bool { return k.Plural == section })
+		fields := fieldsIn(t, fmt.Sprintf(forms[section], "zzzzzz: 1"))
+		for _, field := range fields {
+			places++
+			base, needsFile := strings.CutSuffix(field, "-file")
+			if needsFile && (slices.Contains(fields, base) || slices.Contains(fields, base+"-env")) {
+				exempt[section+" "+field] = isOfFile
+			}
+			if exempt[section+" "+field] != "" || isOfIdentities && field == "owner" {
+				continue
+			}
+			v := words
+			for _, name := range []string{field, section + " " + field} {
+				if special, found := values[name]; found {
+					v = special
+				}
+			}
+			checkIsLine(t, fmt.Sprintf(forms[section], field+": "+v.declared), fmt.Sprintf(forms[section], field+": "+v.byHand))
+		}
+	}
+	t.Logf("%d places in %d sections", places, len(sections))
+}
+
+func checkIsLine(t *testing.T, text, other string) {
+	declare := func(text string, omits func(line) bool) (before, after map[line]string) {
+		s, err := parse(text)
+		if err != nil {
+			t.Errorf("%s: %v", text, err)
+			return nil, nil
+		}
+		all, rest := s.declare(protocol.ID{1}, omits)
+		left, _ := rest.declare(protocol.ID{1}, omits)
+		return all.values, left.values
+	}
+	a, _ := declare(text, func(line) bool { return false })
+	b, _ := declare(other, func(line) bool { return false })
+	differing := slices.DeleteFunc(slices.Collect(maps.Keys(a)), func(l line) bool { return a[l] == b[l] })
+	if len(differing) != 1 {
+		t.Errorf("%s and %s differ in the lines %v, not in one", text, other, differing)
+		return
+	}
+	if _, left := declare(text, func(l line) bool { return l == differing[0] }); left[differing[0]] != "" {
+		t.Errorf("%s: the line %v cannot be withheld", text, differing[0])
+	}
+}
+
+// entryOfEachKind returns a setup with an entry of each kind, and with what an operator then takes away.
+func entryOfEachKind(t *testing.T) (declared, byHand map[string]string) {
+	all := map[string]place{
+		"buckets":   {"{site: {policy: " + publicPolicy("site") + "}, docs: {acl: public-read}}", "{site: {policy: none}, docs: {acl: private}}"},
+		"keys":      {"{app: {id: app, secret-env: APP_SECRET_KEY, allow: 'all:docs'}}", "{app: {id: app, allow: 'read:docs'}}"},
+		"cluster":   {"{pause-keys-after: 20d}", "{pause-keys-after: 7d}"},
+		"webhooks":  {"{hook: {url: 'https://127.0.0.1:1', token-env: APP_SECRET_KEY}}", "{hook: {url: 'https://127.0.0.1:1', token-env: OTHER_SECRET}}"},
+		"limits":    {"{keys: {app: {requests: 100}}}", "{keys: {app: {requests: 1}}}"},
+		"users":     {"{ann: {groups: [staff]}}", "{ann: {groups: []}}"},
+		"groups":    {"{staff: {allow: 'all:docs'}}", "{staff: {allow: 'read:docs'}}"},
+		"roles":     {"{ci: {trust: " + trusting("ann") + ", disabled: false}}", "{ci: {trust: " + trusting("ann") + ", disabled: true}}"},
+		"policies":  {"{p: {document: " + allowing("s3:*") + "}}", "{p: {document: " + allowing("s3:GetObject") + "}}"},
+		"providers": {"{sso: {issuer: 'https://127.0.0.1:1', audiences: [a, b]}}", "{sso: {issuer: 'https://127.0.0.1:1', audiences: [a]}}"},
+	}
+	declared, byHand = map[string]string{}, map[string]string{}
+	for _, section := range fieldsIn(t, "zzzzzz: 1") {
+		if all[section].declared == "" {
+			t.Fatalf("the section %s is not checked", section)
+		}
+		declared[section], byHand[section] = all[section].declared, all[section].byHand
+	}
+	return declared, byHand
+}
+
+func join(sections map[string]string) (text string) {
+	for name, content := range sections {
+		text += name + ": " + content + "\n"
+	}
+	return text
+}
+
+func TestAnUnchangedSourceWidensNothing(t *testing.T) {
+	for _, isUpgrade := range []bool{false, true} {
+		t.Run(fmt.Sprint("upgrade=", isUpgrade), func(t *testing.T) {
+			w := startWorld(t)
+			declared, byHand := entryOfEachKind(t)
+			if isUpgrade {
+				delete(declared, "limits") // They give no access, so a first start applies them.
+				w.byHand(join(declared))
+			} else {
+				w.start("a", join(declared))
+			}
+			w.byHand(join(byHand))
+			for _, machine := range []string{"a", "a", "b"} {
+				if changes, skipped := w.start(machine, join(declared)); changes != "" || strings.Count(skipped, "--overwrite") != len(declared)+1 {
+					t.Fatalf("a start of %s has made\n%s\nand skipped\n%s", machine, changes, skipped)
+				}
+			}
+			for _, name := range []string{"", "moved.yaml", "setup.yaml"} {
+				if _, err := w.file(name, join(declared)).Apply(t.Context(), w.c); protocol.KindOf(err) != protocol.PreconditionFailed {
+					t.Errorf("apply %q: %v", name, err)
+				}
+			}
+			s := w.file("setup.yaml", join(declared))
+			s.Source.Overwrites = true
+			_, err := s.Apply(t.Context(), w.c)
+			w.check(err)
+			w.starts("a", join(declared), "")
+		})
+	}
+}
+
+func TestEveryKindEndsWhenItIsRemoved(t *testing.T) {
+	w := startWorld(t)
+	declared, _ := entryOfEachKind(t)
+	const stays = "it gives no access by itself"
+	ends := map[string]string{
+		"buckets": "bucket site: policy: ", "keys": "key app: inactive: false -> true", "users": "user ann: disabled: false -> true",
+		"groups": "group staff: disabled: false -> true", "roles": "role ci: disabled: false -> true", "providers": "provider sso: disabled: false -> true",
+		"cluster": stays, "limits": stays, "policies": stays, "webhooks": stays,
+	}
+	w.start("a", join(declared))
+	changes, skipped := w.start("a", "cluster: "+declared["cluster"])
+	for section := range declared {
+		if want, isKnown := ends[section]; !isKnown || want != stays && !strings.Contains(changes, want) || skipped != "" {
+			t.Errorf("without %s, a start has made\n%s\nand skipped\n%s", section, changes, skipped)
+		}
+	}
+	if !strings.Contains(changes, "bucket docs: acl: public-read -> private") {
+		t.Errorf("the ACL stays:\n%s", changes)
+	}
+	if resp, _ := admin.New(w.c).KeyCan(t.Context(), &pb.KeyCanRequest{Id: "app", Action: "s3:GetObject", Bucket: "docs", Name: "a"}); resp.GetAllowed() {
+		t.Error("the removed key works")
+	}
+	if back, skipped := w.start("a", join(declared)); strings.Count(back, "\n") != strings.Count(changes, "\n") || skipped != "" {
+		t.Errorf("with all sections again, a start has made\n%s\nand skipped\n%s", back, skipped)
+	}
+}
+
+func TestARemovedPermissionEnds(t *testing.T) {
+	w := startWorld(t)
+	groups := "groups: {staff: {allow: 'all:docs'}, guarded: {policy: " + statementFor("Deny", "s3:*", `Resource: "*"`) + "}}\n"
+	w.start("a", groups+"users: {ann: {groups: [staff], attach: [readonly]}, bob: {groups: [guarded]}, eve: {allow: 'all:docs'}}")
+	w.byHand("users: {eve: {allow: 'read:docs'}}")
+	w.starts("a", groups+"users: {ann: {}, bob: {}, eve: {}}", "user ann: attach: readonly -> none\nuser ann: groups: staff -> none")
+}
+
+func TestASourceEndsOnlyItsOwn(t *testing.T) {
+	w := startWorld(t)
+	const one, two = "one: {id: one, allow: 'all:docs'}", "two: {id: two, allow: 'all:docs'}"
+	const both, first = "buckets: [docs]\nkeys: {" + one + ", " + two + "}", "buckets: [docs]\nkeys: {" + one + "}"
+	w.start("old", first)
+	w.start("a", both)
+	w.start("b", both)
+	for _, name := range []string{"", "other.yaml"} {
+		if r, err := w.file(name, "buckets: [other]").Apply(t.Context(), w.c); err != nil || strings.Contains(lines(r.Changes), "key") {
+			t.Errorf("the file %q: %+v, %v", name, r, err)
+		}
+	}
+	w.starts("old", first, "", "key two: inactive: false -> true: refused: a newer")
+	for _, mistaken := range []string{"{}", "buckets: [docs]", "cluster: {gc-grace: 9d}", "cluster: {gc-grace: 9d}"} {
+		if changes, skipped := w.start("a", mistaken); strings.Contains(changes, "key") || strings.Count(skipped, "wrong one") != 2 {
+			t.Errorf("%s has made\n%s\nand skipped\n%s", mistaken, changes, skipped)
+		}
+	}
+	w.starts("a", both, "")
+	w.starts("a", first, "key two: inactive: false -> true")
+	w.starts("b", both, "", "key two: inactive: true -> false")
+}
+
+func TestAChangedLineIsAppliedAlone(t *testing.T) {
+	w := startWorld(t)
+	const key = "keys: {app: {id: app, allow: '%s', secret-env: %s, expires: %s}}"
+	w.start("a", fmt.Sprintf(key, "all:docs", "APP_SECRET_KEY", "30d"))
+	w.start("b", fmt.Sprintf(key, "all:docs", "APP_SECRET_KEY", "30d"))
+	w.byHand("keys: {app: {id: app, allow: 'read:docs', expires: 90d}}")
+	w.starts("a", fmt.Sprintf(key, "all:docs", "OTHER_SECRET", "30d"), "key app: secret: (secret) -> (another secret)", "allow: read:docs", "expires: ")
+	w.starts("a", fmt.Sprintf(key, "list:docs", "OTHER_SECRET", "90d"), "key app: allow: read:docs -> list:docs")
+	w.starts("b", fmt.Sprintf(key, "all:docs", "OTHER_SECRET", "30d"), "", "allow: list:docs", "expires: ")
+}
+
+func TestTheMemoryHasNoSecret(t *testing.T) {
+	w := startWorld(t)
+	declared, _ := entryOfEachKind(t)
+	w.start("a", join(declared))
+	for o, err := range w.c.List(t.Context(), protocol.GatewayBucket, client.WithPrefix(memoryPrefix)) {
+		w.check(err)
+		if stored := fmt.Sprint(o.Name, o.UserMetadata); strings.Contains(stored, hush) || strings.Contains(stored, digest(hush)) {
+			t.Errorf("%s shows a secret", o.Name)
+		}
+	}
+}
