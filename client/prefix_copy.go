@@ -57,6 +57,8 @@ func (f CopyFailure) Err() error {
 		return protocol.Errorf(f.Kind, "the metaservers know no copy of one of its blocks; `ashlar doctor` says more")
 	case protocol.Unauthorized:
 		return protocol.Errorf(f.Kind, "a policy denies storing it with the encryption that it has; copy it with an S3 client, which can change that")
+	case protocol.BeyondHorizon:
+		return protocol.Errorf(f.Kind, "its tags and ACL of that time are not kept, so it has later ones; check them with `ashlar stat`")
 	case protocol.QuotaExceeded:
 		return protocol.Errorf(f.Kind,
 			"it does not fit into the quota of the target's bucket or owner; `ashlar du BUCKET` and `ashlar limit list` show the usage")

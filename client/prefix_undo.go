@@ -23,16 +23,18 @@ type UndoJob struct {
 	Stayed uint64 `json:"stayed"`
 	// Lost counts the names that stay because the version to bring back is gone.
 	Lost uint64 `json:"lost"`
-	// Retagged counts the objects whose tags or ACL the senders have changed. The old values are not kept.
+	// Retagged counts the objects that may keep a change which the senders have made to their tags or ACL.
 	Retagged uint64 `json:"retagged"`
+	// Moved counts the names to which the senders have moved an object from a place that needs an undo too.
+	Moved uint64 `json:"moved,omitempty"`
 	// PurgedToTrash and PurgedForGood mean that the senders have deleted object versions by id, anywhere in the bucket.
 	// PurgedForGood is also set if they have deleted an object whose versions have expired since.
 	PurgedToTrash bool `json:"purged_to_trash,omitempty"`
 	PurgedForGood bool `json:"purged_for_good,omitempty"`
 }
 
-// IsLossless reports whether the bucket has kept all that the undo needs.
-func (u *UndoJob) IsLossless() bool { return u.Lost+u.Retagged == 0 && !u.PurgedForGood }
+// IsLossless reports whether the undo leaves no damage behind.
+func (u *UndoJob) IsLossless() bool { return u.Lost+u.Retagged+u.Moved == 0 && !u.PurgedForGood }
 
 // UndoJobFromWire converts the counters of a job or of a preview. It returns nil for nil.
 func UndoJobFromWire(u *pb.UndoJob) *UndoJob {
@@ -40,13 +42,14 @@ func UndoJobFromWire(u *pb.UndoJob) *UndoJob {
 		return nil
 	}
 	return &UndoJob{
-		Who: SenderFromWire(u.GetWho()), Stayed: u.GetStayed(), Lost: u.GetLost(), Retagged: u.GetRetagged(),
+		Who: SenderFromWire(u.GetWho()), Stayed: u.GetStayed(), Lost: u.GetLost(), Retagged: u.GetRetagged(), Moved: u.GetMoved(),
 		PurgedToTrash: u.GetPurged() == pb.UndoJob_IN_TRASH, PurgedForGood: u.GetPurged() == pb.UndoJob_FOR_GOOD,
 	}
 }
 
 // UndoPrefix starts a job that takes back what some senders have done since a version to the objects of bucket whose
 // names begin with prefix. Each name ends as the last change by anybody else left it, or else as it was at that version.
+// The same holds for each tag and for the ACL.
 // Get since from VersionAt with AcceptIncomplete, because the job counts missing versions by itself.
 //
 // WaitPrefix waits for the end. All was taken back if the job is done, its Kept and Copy.Failed are zero, and

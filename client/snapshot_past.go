@@ -12,8 +12,8 @@ import (
 // At makes Get, Stat, List or FS show a bucket as it was at a version of the log, and CreateSnapshot keep that
 // version. The zero version is the present. Snapshot.At and VersionAt give such versions.
 //
-// The call fails with ErrBeyondHorizon unless a snapshot, the bucket's trash or its object versions preserve v. Names, bytes
-// and metadata are exact. Tags have no history, and locks are not shown. It needs the "history" permission.
+// The call fails with ErrBeyondHorizon unless a snapshot, the bucket's trash or its object versions preserve v. Names, bytes,
+// metadata, tags and ACLs are those of that time, and locks are not shown. It needs the "history" permission.
 func At(v Version) Option {
 	set := func(o *options) { o.at = nil } // It captures nothing, so plain reads allocate nothing for it.
 	if !v.IsZero() {

@@ -187,7 +187,7 @@ func tagVersion(w *world) bool {
 	if !ok {
 		return false
 	}
-	// Tags have no history, so a restore may bring the old ones or the new ones.
+	// The model's snapshots point to the version itself, so they cannot keep its old tags.
 	v.b.snapshots = slices.DeleteFunc(v.b.snapshots, func(s snapshot) bool {
 		return s.objects[v.name] != nil && s.objects[v.name].payload == v.payload
 	})

@@ -40,7 +40,7 @@ var fieldsOfProperties = map[any]string{
 		"record.Object.delete_marker client.Object.Size client.Object.Digest client.Object.Inline client.Object.Blocks",
 	carry.ContentType: "record.Object.content_type client.Object.ContentType",
 	carry.Metadata:    "record.Object.user_metadata client.Object.UserMetadata", // with Checksums and Parts, it covers every key
-	carry.Tags:        "pb.Attributes.tags record.Object.labels client.Object.Tags client.Object.TagsHidden client.Object.Labels",
+	carry.Tags:        "pb.Attributes.tags record.Object.labels client.Object.Tags client.Object.MayHaveTags client.Object.TagsHidden client.Object.Labels",
 	carry.ACL:         "pb.Attributes.acl client.Object.ACL client.Object.ACLHidden",
 	carry.Owner:       "pb.Attributes.owner client.Object.Owner",
 	carry.Retention:   "record.Trashed.lock record.Lock.mode record.Lock.due_unix_ms record.Lock.due_elapsed_ms client.Lock.Mode client.Lock.Until client.Object.LockHidden",
@@ -64,7 +64,7 @@ var notProperties = map[string]string{
 		"record.Object.first record.Object.replaced record.Object.born client.Object.Version client.Object.First client.Object.Origin client.Object.Imported",
 	"it says who has changed a version in this cluster, for an undo": "record.Object.by record.Object.ended_by record.Object.follows_object " +
 		"record.Object.as_of record.Object.ended_as_of record.Object.source_unix_ms record.Object.returned record.Object.retagged " +
-		"record.Imported.unix_ms client.Object.By client.Object.EndedBy",
+		"record.Object.moved_from record.Imported.unix_ms client.Object.By client.Object.EndedBy",
 	// An imported or replicated version counts from its own date, and any other copy from when it is stored (state/version_gaps.go).
 	"each copy gets its own":                   "record.Object.dated_unix_ms record.Imported.age_ms client.Object.AgesFrom",
 	"it says where a bucket has its code from": "record.Bucket.code_by_default record.Bucket.redundancy_inherited",

@@ -78,13 +78,14 @@ func (d *decider) redact(r state.Reader, q namesPrefix, ans any) error {
 }
 
 func hasUnlisted(o *pb.ObjectInfo) bool {
-	return o.GetContentType() != "" || slices.ContainsFunc(o.GetUserMetadata(), isUnlisted)
+	return o.GetContentType() != "" || o.GetMayHaveTags() || slices.ContainsFunc(o.GetUserMetadata(), isUnlisted)
 }
 
 func isUnlisted(m *pb.Meta) bool { return !isListedKey(m.GetKey()) }
 
 func removeUnlisted(o *pb.ObjectInfo) {
 	o.ContentType, o.UserMetadata = "", slices.DeleteFunc(slices.Clone(o.GetUserMetadata()), isUnlisted)
+	o.MayHaveTags = false
 }
 
 // revealsMetadata reports whether the route shows metadata to those who may read it.

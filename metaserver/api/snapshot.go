@@ -104,7 +104,7 @@ func (d *decider) findPastAccess(bucket, name string, at protocol.Version) (id s
 		return "", nil, err
 	}
 	if object, err = findStored(protocol.PositionOf(state.FirstVersion(past))); object == nil && err == nil {
-		object, err = state.PastObjectAccess(d.view, bucket, name, at)
+		object, err = state.LastObjectAccess(d.view, bucket, name, at)
 	}
 	return state.VersionID(past), object, err
 }

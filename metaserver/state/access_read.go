@@ -112,9 +112,18 @@ func ObjectAccess(r Reader, checked *record.CheckedObject) (*access.Object, erro
 	return AccessOf(at), err
 }
 
-// PastObjectAccess returns the authorization attributes of the object that had this name at the metadata version at.
+// PastObjectAccess returns the authorization attributes that an object had at the metadata version at.
 func PastObjectAccess(r Reader, bucket, name string, at protocol.Version) (*access.Object, error) {
-	o, err := FindAt(r, bucket, name, at)
+	return readPastAccess(r, bucket, name, at, FindAt)
+}
+
+// LastObjectAccess returns the last authorization attributes of the object that had this name at the metadata version at.
+func LastObjectAccess(r Reader, bucket, name string, at protocol.Version) (*access.Object, error) {
+	return readPastAccess(r, bucket, name, at, findRowAt)
+}
+
+func readPastAccess(r Reader, bucket, name string, at protocol.Version, find pastFinder) (*access.Object, error) {
+	o, err := find(r, bucket, name, at)
 	if o == nil || err != nil {
 		return nil, err
 	}
@@ -127,7 +136,7 @@ func findCheckedObject(r Reader, checked *record.CheckedObject) (*record.Object,
 	if found == nil && err == nil {
 		var cluster *record.Cluster
 		if cluster, err = ClusterRow(r); err == nil {
-			found, err = findShown(r, cluster, checked.Bucket, checked.Name, checked.VersionId)
+			found, err = findShown(r, cluster, checked.Bucket, checked.Name, checked.VersionId, findRowAt)
 		}
 	}
 	if found == nil || err != nil {

@@ -328,7 +328,7 @@ const (
 	LossLeavesGap
 	// UndoNeedsLink: an undo leaves a name alone, and reports it, if the version that its senders have replaced is gone.
 	UndoNeedsLink
-	// UndoSparesTags: an undo keeps a version of its senders whose tags or ACL somebody else has changed.
+	// UndoSparesTags: below feature level 11, an undo keeps a version of its senders whose tags or ACL somebody else has changed.
 	UndoSparesTags
 	// UndoSkipsUndone: changes that a restore or an undo has taken back do not stop a later undo.
 	UndoSkipsUndone

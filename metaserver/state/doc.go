@@ -32,7 +32,7 @@
 //   - core: the machine, the list of commands, feature levels, table keys and the counted time.
 //   - cluster: bootstrap, metaservers, the replication factor, digests and status.
 //   - session: client sessions, which make retried requests idempotent.
-//   - object: commit, delete, lookup, listing, inline content, tags, ACLs and holds.
+//   - object: commit, delete, lookup, listing, inline content, tags and ACLs with their history, and holds.
 //   - upload: long block lists, and multipart uploads.
 //   - version: bucket versioning, delete markers, and what they tell of a past time.
 //   - trash: deleted objects, undelete, and emptying the trash.

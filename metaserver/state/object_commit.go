@@ -211,6 +211,7 @@ func (a *applier) commitObject(q *pb.CommitRequest) *record.Result {
 	}
 	a.placePartTable(table)
 	a.keepAdoption(q.Bucket, created)
+	a.noteMove(q.Bucket, object, removes)
 	isHidden := a.needsProvisional(q.Bucket, q.Import)
 	id := a.placeObject(q.Bucket, q.Name, object, old, &eventDetails{copied: q.Copied, isHidden: isHidden})
 	a.finishImport(q.Bucket, q.Import, overruled)

@@ -84,6 +84,7 @@ func objectInfo(bucket, name string, o *record.Object) *pb.ObjectInfo {
 		UserMetadata: o.UserMetadata, Digest: o.Digest, ModifiedUnixMs: o.ModifiedUnixMs,
 		IsInline: o.BlockCount == 0, BlockCount: o.BlockCount, Redundancy: copies, Code: uint32(code), Attributes: listedAttributes(o),
 		VersionId: ownID(o), First: o.First, Imported: o.Imported != nil,
+		MayHaveTags: o.Attributes.GetTags() != nil || len(o.Labels.GetData()) > 0,
 	}
 }
 

@@ -67,6 +67,7 @@ func (a *applier) releaseVersion(v *Stored, ended protocol.Version, why release)
 		a.keepMarker(v, ended)
 		return nil
 	}
+	a.endPausedHorizon(v.Bucket)
 	if due, elapsed := a.trashDue(v.Bucket); due != 0 {
 		a.putInTrash(v.Bucket, v.Name, &record.Trashed{
 			Object: v.Object, Cause: why.cause, Ended: VersionToPB(ended), DeletedUnixMs: a.nowUnixMs, DueUnixMs: due, DueElapsedMs: elapsed, Lock: lock,

@@ -50,10 +50,7 @@ func (a *applier) setAttributesAndOwner(q *pb.AttributesRequest, owner *string) 
 		changed.Owner, names = *owner, append(names, "owner")
 	}
 	a.keepAdoption(q.Bucket, bucket)
-	object.AttributesChanged = VersionToPB(a.takeVersion())
-	object.Retagged = addChange(object.Retagged, a.currentChange(q.Bucket))
-	a.replaceAttributes(object, changed)
-	a.publish(pb.FeedKind_FEED_KIND_UPDATE, object, &eventDetails{changed: changesOfAttributes(q.Change, object.Attributes)})
+	a.storeAttributes(object, changed, q.Change, false)
 	a.addAuditRow(&pb.AuditRow{
 		Kind: pb.AuditKind_AUDIT_KIND_ATTRIBUTES, Bucket: q.Bucket,
 		Objects: []*pb.AuditObject{{Name: q.Name, Version: object.Version, VersionId: q.VersionId}}, Changed: names,

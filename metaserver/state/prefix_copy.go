@@ -107,11 +107,13 @@ type copyStep struct {
 	// nameBegun is the log version at which the restore of a deleted bucket reached its present name. It is zero if an
 	// earlier step reached that name, and below feature level 9.
 	nameBegun protocol.Version
-	// replaced, moved and abandoned collect what this job step has done, for the audit log.
-	replaced, moved []*pb.AuditObject
-	abandoned       bool
+	// replaced, moved, retagged and abandoned collect what this job step has done, for the audit log.
+	replaced, moved, retagged []*pb.AuditObject
+	abandoned                 bool
 	// theirs caches, for an undo, whether it is about the sender with a number.
 	theirs map[uint64]bool
+	// replacedAttributes are those that the present source of an undo had, if the undo changes them.
+	replacedAttributes *pb.Attributes
 }
 
 // copyPrefixStep continues a job's unfinished object copies, and then starts on its next objects. The result is marked
@@ -223,6 +225,9 @@ func (s *copyStep) beginNextObjects() (last bool) {
 }
 
 func (s *copyStep) beginObject(p pendingCopy, n named) (finished bool) {
+	if s.lacksOldAttributes(n.object) {
+		s.noteFailure(p, protocol.BeyondHorizon)
+	}
 	switch {
 	case s.job.Copy.Undo != nil:
 		return s.undoName(p, n.current)
@@ -268,6 +273,7 @@ func (s *copyStep) writeAudit() {
 	for _, row := range []*pb.AuditRow{
 		{Kind: pb.AuditKind_AUDIT_KIND_OVERWRITE, Bucket: s.job.Copy.ToBucket, Objects: s.replaced},
 		{Kind: pb.AuditKind_AUDIT_KIND_DELETE, Bucket: s.job.Bucket, Objects: s.moved},
+		{Kind: pb.AuditKind_AUDIT_KIND_ATTRIBUTES, Bucket: s.job.Bucket, Objects: s.retagged, Changed: []string{"tags", "acl"}},
 		{Kind: pb.AuditKind_AUDIT_KIND_UPLOAD, Bucket: s.job.Copy.ToBucket, Prefix: s.job.Copy.ToPrefix},
 	} {
 		if len(row.Objects) > 0 || row.Kind == pb.AuditKind_AUDIT_KIND_UPLOAD && s.abandoned {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -69,6 +71,9 @@ func (s *copyStep) copyObject(p pendingCopy, source *record.Object) (finished bo
 		to.LeftOut = s.countLeftOut(to.LeftOut, ownAttributes(source), source.Lock, old)
 		to.Skipped++
 		return true
+	case s.restoresInPlace(source, old):
+		s.restoreInPlace(&Stored{Bucket: to.ToBucket, Name: name, Object: old}, source, attributes)
+		return true
 	case s.isLaterWrite(old):
 		s.job.Kept++
 		return true
@@ -98,7 +103,7 @@ func (s *copyStep) copyObject(p pendingCopy, source *record.Object) (finished bo
 	if source.InlineKey != nil && !s.m.enforces(CopyOwnsInline) {
 		object.Inline, object.InlineKey = nil, source.InlineKey
 	}
-	if to.Restore != nil { // A later undo still has to report who has changed these attributes.
+	if to.Restore != nil { // A later undo may have to take back more of these changes.
 		object.Retagged = source.Retagged
 	}
 	if to.Fork != nil {
@@ -124,6 +129,10 @@ func (s *copyStep) copyObject(p pendingCopy, source *record.Object) (finished bo
 		s.bytes += len(inline)
 	}
 	s.placePartTable(table)
+	s.noteMove(to.ToBucket, object, w.removes)
+	if s.replacedAttributes != nil {
+		s.addAttributeChange(&Stored{Bucket: to.ToBucket, Name: name, Object: object}, s.replacedAttributes, true)
+	}
 	if s.asked.asOf != nil {
 		s.asked.sourceUnixMs = dateOfLastPeriod(source)
 	}
@@ -186,7 +195,8 @@ func (s *copyStep) compareTarget(p pendingCopy, source, old *record.Object, attr
 	case old == nil:
 		return false, true
 	case VersionFromPB(old.Version) == VersionFromPB(source.Version): // In a restore, source and target can be one object.
-		return true, true
+		isRewound := s.level() >= attributeHistoryLevel && !proto.Equal(source.Attributes, old.Attributes)
+		return !isRewound || s.hasAttributes(old, attributes), true
 	case s.job.Copy.Moves || !s.hasAttributes(old, attributes):
 		return false, true
 	}

@@ -194,7 +194,7 @@ func (c *precheck) tryObject(n named) error {
 	}
 	p := pendingCopy{n.name, &record.PendingCopy{}}
 	attributes := c.withoutBlockedGrants(to.ToBucket, c.attributesOfTarget(n.object))
-	if same, _ := c.compareTarget(p, n.object, old, attributes); same {
+	if same, _ := c.compareTarget(p, n.object, old, attributes); same || c.restoresInPlace(n.object, old) {
 		return nil
 	}
 	if c.deniesEncryptionOf(c.job, n.object) {

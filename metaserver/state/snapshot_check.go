@@ -50,17 +50,23 @@ func checkSnapshots(w *world) error {
 			return brokenInvariant("snapshots", "%s of bucket %s is %v, and listed: %v", name, bucket, s.row, listed)
 		}
 	}
-	counted := 0
+	counted, paused := 0, uint32(0)
 	for t := range p.timelines.all {
 		row, _ := w.buckets.find(t.key)
 		counted += int(t.row.Snapshots)
+		if t.row.PausedAt != nil {
+			paused++
+		}
 		count := p.snapshots.countPrefix(keySnapshot(string(t.key), "")[1:])
 		horizon := laterMoment(t.row.Horizon, &record.Moment{Version: t.row.VersionsHorizon})
-		if count != int(t.row.Snapshots) || horizon == nil && count == 0 && t.row.Versions == nil ||
+		if count != int(t.row.Snapshots) || horizon == nil && count == 0 && t.row.Versions == nil && t.row.PausedAt == nil ||
 			t.row.Versions != nil && !HasVersioning(row) ||
 			horizon != nil && row.GetTrashKeepMs() == 0 || present.Less(VersionFromPB(horizon.GetVersion())) {
 			return brokenInvariant("snapshots", "bucket %s has %d snapshots and the timeline %v", t.key, count, t.row)
 		}
+	}
+	if n := w.cluster.Past.GetPausedTrashes(); n != paused {
+		return brokenInvariant("snapshots", "%d horizons are paused, and the cluster counts %d", paused, n)
 	}
 	if n := p.snapshots.count; n != p.pins.count || n != counted || n != int(w.cluster.Past.GetSnapshots()) {
 		return brokenInvariant("snapshots", "%d snapshots; %d are listed, buckets count %d and the cluster %d",

@@ -39,10 +39,10 @@ func (a *applier) beginDates() {
 }
 
 // askForDate requests an entry in the date index if the bucket has a trash. It runs when a name gains or loses its
-// current object.
+// current object, and when attributes change.
 func (a *applier) askForDate(bucket string) {
 	if !a.needsDate && len(a.cluster.Past.GetDates()) > 0 {
-		a.needsDate = a.peekBucketRow(bucket).TrashKeepMs > 0
+		a.needsDate = a.peekBucketRow(bucket).TrashKeepMs > 0 || a.hasPausedHorizon(bucket)
 	}
 }
 

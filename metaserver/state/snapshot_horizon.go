@@ -15,6 +15,9 @@ import (
 // its snapshots are readable too. Without a trash, the horizon is the current version, so such a bucket stores no
 // history. With a trash, the horizon starts when the trash is enabled, and advances to the end of each discarded
 // history entry (span).
+//
+// From feature level 11 on, turning the trash off only pauses the horizon, as long as the trash has objects. The bucket
+// gets it back with its trash, unless it has meanwhile lost something that the trash would have kept.
 
 func keyTimeline(bucket string) []byte { return keyInTable(tableTimelines, []byte(bucket)) }
 
@@ -31,7 +34,7 @@ func (a *applier) timelineOf(bucket string) *record.Timeline {
 }
 
 func (a *applier) storeTimeline(bucket string, t *record.Timeline) {
-	if t.Horizon == nil && t.VersionsHorizon == nil && t.Snapshots == 0 && t.Versions == nil {
+	if t.Horizon == nil && t.VersionsHorizon == nil && t.Snapshots == 0 && t.Versions == nil && t.PausedAt == nil {
 		a.delete(keyTimeline(bucket))
 	} else {
 		a.store(keyTimeline(bucket), t)
@@ -72,19 +75,57 @@ func (a *applier) beginPastOfOlderTrash() {
 	}
 }
 
-// switchHorizon resets the oldest readable version (horizon) of a bucket after its trash was turned on or off.
+// switchHorizon changes the oldest readable version (horizon) of a bucket after its trash was turned on or off.
 func (a *applier) switchHorizon(bucket string, hasTrash bool) {
+	old := a.timelineOf(bucket)
+	a.endPausedHorizon(bucket)
 	t := a.timelineOf(bucket)
-	if t.Horizon, t.VersionsHorizon = nil, nil; hasTrash {
-		if a.beginDates(); a.m.enforces(TrashBeginsHorizon) {
+	t.Horizon, t.VersionsHorizon = nil, nil
+	isSameBucket := !VersionFromPB(old.PausedAt).Less(VersionFromPB(a.bucketRow(bucket).Created))
+	switch {
+	case hasTrash && old.PausedAt != nil && isSameBucket:
+		t.Horizon, t.VersionsHorizon = old.PausedHorizon, VersionToPB(a.version()) // Removed delete markers were not kept meanwhile.
+	case hasTrash:
+		a.beginDates()
+		if a.m.enforces(TrashBeginsHorizon) {
 			t.Horizon = a.currentMoment()
 		}
+	case a.level() >= recoveryLevel && a.hasRows(keyTrashName(bucket, "")):
+		t.PausedAt, t.PausedHorizon = VersionToPB(a.version()), old.Horizon
+		a.ensurePast().PausedTrashes++
 	}
 	a.storeTimeline(bucket, t)
 }
 
+// hasPausedHorizon costs no read while no bucket has one.
+func (a *applier) hasPausedHorizon(bucket string) bool {
+	return a.cluster.Past.GetPausedTrashes() > 0 && a.timelineOf(bucket).PausedAt != nil
+}
+
+// endPausedHorizon runs when a bucket whose trash is off loses a part of its past.
+func (a *applier) endPausedHorizon(bucket string) {
+	if a.hasPausedHorizon(bucket) {
+		t := a.timelineOf(bucket)
+		t.PausedAt, t.PausedHorizon = nil, nil
+		a.cluster.Past.PausedTrashes--
+		a.storeTimeline(bucket, t)
+	}
+}
+
+func (a *applier) raisePausedHorizon(bucket string, s *record.Span) {
+	t := a.timelineOf(bucket)
+	t.PausedHorizon = laterMoment(t.PausedHorizon, &record.Moment{Version: s.Ended, UnixMs: s.EndedUnixMs})
+	a.storeTimeline(bucket, t)
+	if !a.hasRows(keyTrashName(bucket, "")) {
+		a.endPausedHorizon(bucket)
+	}
+}
+
 // raiseHorizon raises the oldest readable version of a bucket to the end of a history entry (span).
 func (a *applier) raiseHorizon(bucket string, s *record.Span) {
+	if a.hasPausedHorizon(bucket) {
+		a.raisePausedHorizon(bucket, s)
+	}
 	if a.level() < 3 || a.bucketRow(bucket).TrashKeepMs == 0 || !a.m.enforces(DiscardRaisesHorizon) {
 		return
 	}

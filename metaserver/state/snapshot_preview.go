@@ -93,6 +93,8 @@ func (s *copyStep) previewObject(p pendingCopy, past, current *record.Object, an
 			return false
 		case same:
 			action, result = pb.RestoreStep_UNCHANGED, current
+		case s.restoresInPlace(past, current):
+			action, result.Lock = pb.RestoreStep_RESTORE, current.Lock
 		default:
 			action = pb.RestoreStep_RESTORE
 			s.lockNewVersion(s.job.Bucket, result)
@@ -100,7 +102,11 @@ func (s *copyStep) previewObject(p pendingCopy, past, current *record.Object, an
 		answer.LeftOut = s.countLeftOut(answer.LeftOut, ownAttributes(past), past.Lock, result)
 	}
 	if shown != nil {
-		answer.Steps = append(answer.Steps, &pb.RestoreStep{Action: action, Name: p.name, Size: shown.Size, ModifiedUnixMs: shown.ModifiedUnixMs})
+		step := &pb.RestoreStep{Action: action, Name: p.name, Size: shown.Size, ModifiedUnixMs: shown.ModifiedUnixMs}
+		if s.lacksOldAttributes(past) {
+			step.Reason = pb.RestoreStep_ATTRIBUTES
+		}
+		answer.Steps = append(answer.Steps, step)
 	}
 	return true
 }

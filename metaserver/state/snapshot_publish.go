@@ -154,16 +154,16 @@ func FindReadable(r Reader, c *record.Cluster, bucket, name, id string) (*Stored
 	if found, err := FindVersion(r, bucket, name, id); found != nil || err != nil {
 		return found, err
 	}
-	return findShown(r, c, bucket, name, id)
+	return findShown(r, c, bucket, name, id, FindAt)
 }
 
 // findShown returns nil unless the bucket is a published snapshot with this object.
-func findShown(r Reader, c *record.Cluster, bucket, name, id string) (*Stored, error) {
+func findShown(r Reader, c *record.Cluster, bucket, name, id string, find pastFinder) (*Stored, error) {
 	ref, err := readShown(r, c, bucket)
 	if ref == nil {
 		return nil, err
 	}
-	past, err := FindAt(r, ref.Bucket, name, VersionFromPB(ref.At))
+	past, err := find(r, ref.Bucket, name, VersionFromPB(ref.At))
 	if past == nil || err != nil {
 		return nil, err
 	}

@@ -43,9 +43,19 @@ func judgeSpan(key, value []byte, at protocol.Version) (o *record.Object, isLast
 	return nil, err != nil || VersionFromPB(spanObject(s).Version).Less(ended), err
 }
 
-// FindAt returns the object that was current at a version, or nil if there was none. The result is valid only if
-// checkPast accepts the version, which may stand for a time.
-func FindAt(r Reader, bucket, name string, at protocol.Version) (found *record.Object, err error) {
+// FindAt returns the object that was current at a version, with its attributes of that time, or nil if there was none.
+// The result is valid only if checkPast accepts the version, which may stand for a time.
+func FindAt(r Reader, bucket, name string, at protocol.Version) (*record.Object, error) {
+	o, err := findRowAt(r, bucket, name, at)
+	return rewindAttributes(o, at), err
+}
+
+// pastFinder is FindAt or findRowAt.
+type pastFinder func(r Reader, bucket, name string, at protocol.Version) (*record.Object, error)
+
+// findRowAt is FindAt with the last attributes of the object. Authorization needs those, so that a later tag or ACL can
+// close the past too.
+func findRowAt(r Reader, bucket, name string, at protocol.Version) (found *record.Object, err error) {
 	current, err := FindVersion(r, bucket, name, "")
 	if err != nil {
 		return nil, err
@@ -220,7 +230,7 @@ func (w *pastWalk) next() (name string, past, current *record.Object, err error)
 		}
 	}
 	w.skipName(name)
-	return name, past, current, nil
+	return name, rewindAttributes(past, w.at), current, nil
 }
 
 func (w *pastWalk) findEnded(c *nameCursor, name string) (found *record.Object) {

@@ -23,6 +23,9 @@ import (
 // period. They are not spans: no read finds them, and only the restore of a deleted bucket uses them
 // (version_restore.go).
 //
+// From feature level 11 on, a row can also stand for the old tags and ACLs of a current object. No read finds it either
+// (object_attributehistory.go).
+//
 // Each such row waits for one event, under which the index 'y' lists it. A shadow in a bucket with a trash waits for
 // the retention period to pass. All others wait for the deletion of their pin: the newest snapshot that needs them. So
 // deleting a snapshot visits only the rows that it pins.
@@ -92,7 +95,7 @@ func spanObject(s *record.Span) *record.Object { return cmp.Or(s.Object, &record
 // findPinOf returns the log version of the newest snapshot that needs the history entry s, or nil.
 func (a *applier) findPinOf(bucket string, s *record.Span) *pb.Version {
 	from := VersionFromPB(spanObject(s).Version)
-	if s.Owns && a.m.enforces(PinSinceFirstPut) {
+	if s.OfAttributes || s.Owns && a.m.enforces(PinSinceFirstPut) {
 		from = bornVersion(spanObject(s))
 	}
 	return a.findPin(bucket, from, VersionFromPB(s.Ended))
@@ -105,6 +108,7 @@ func (a *applier) keepShadow(bucket, name string, s *record.Span) {
 		return
 	}
 	if _, s.DueElapsedMs = a.trashDue(bucket); s.DueElapsedMs == 0 {
+		a.endPausedHorizon(bucket)
 		if s.Pin = a.findPinOf(bucket, s); s.Pin == nil {
 			return
 		}

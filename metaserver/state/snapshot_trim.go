@@ -54,6 +54,8 @@ func (a *applier) trimPast(q *record.TrimPast) *record.Result {
 		switch o := spanObject(s); {
 		case s.Pin != nil && (isFirstPin || a.m.enforces(NextSnapshotPins)):
 			a.putSpan(item.Bucket, item.Name, s)
+		case s.OfAttributes:
+			a.forgetOldAttributes(item.Bucket, item.Name, s)
 		case s.Owns:
 			ended := a.takeVersion()
 			a.releaseContent(o, ended)

@@ -150,11 +150,11 @@ func (s *copyStep) undoName(p pendingCopy, current *record.Object) (finished boo
 }
 
 func (s *copyStep) takeBack(p pendingCopy, source *record.Object) (finished bool) {
-	oldest := p.Walk.Oldest
-	if oldest == nil {
+	if oldest := p.Walk.Oldest; oldest != nil {
+		s.asked.asOf = &pb.Version{Generation: oldest.Generation, Counter: oldest.Counter - 1}
+	} else if source == nil {
 		return true
 	}
-	s.asked.asOf = &pb.Version{Generation: oldest.Generation, Counter: oldest.Counter - 1}
 	if source == nil {
 		s.removeNew(p.name)
 		return true
@@ -175,6 +175,8 @@ func (s *copyStep) countReason(reason pb.RestoreStep_Reason) {
 		undo.Lost++
 	case pb.RestoreStep_ATTRIBUTES:
 		undo.Retagged++
+	case pb.RestoreStep_MOVED_HERE:
+		undo.Moved++
 	case pb.RestoreStep_CHANGED_AGAIN:
 		s.job.Kept++
 	}
@@ -188,7 +190,7 @@ func (s *copyStep) previewUndone(p pendingCopy, current *record.Object, answer *
 	}
 	listed, reason := len(answer.Steps), p.Walk.Reason
 	switch {
-	case p.Walk.Oldest != nil:
+	case p.Walk.Oldest != nil || source != nil:
 		if !s.previewObject(p, source, current, answer) {
 			return false
 		}
@@ -198,7 +200,7 @@ func (s *copyStep) previewUndone(p pendingCopy, current *record.Object, answer *
 		})
 	}
 	if len(answer.Steps) > listed {
-		answer.Steps[listed].Reason = reason
+		answer.Steps[listed].Reason, answer.Steps[listed].MovedFrom = reason, p.Walk.MovedFrom
 	}
 	s.countReason(reason)
 	return true

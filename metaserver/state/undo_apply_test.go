@@ -282,8 +282,8 @@ func TestARepeatedUndoNeedsNoVersionThatTheFirstHasCopied(t *testing.T) {
 	u.want("docs", "a=old")
 }
 
-func TestUndoSparesTagsThatARestoreHasCopied(t *testing.T) {
-	forEachHistory(t, func(t *testing.T, u *undoTest) {
+func TestUndoSparesTagsThatARestoreHasCopiedAtLevel10(t *testing.T) {
+	forEachHistoryAt(t, 10, func(t *testing.T, u *undoTest) {
 		at := u.now()
 		u.put("laptop", "a", "new")
 		snapshot := u.send("operator", createSnapshotCommand("docs", "before", nil)).GetSnapshot().Snapshot.At
@@ -308,8 +308,8 @@ func TestUndoOfPurgedMarkers(t *testing.T) {
 	}
 }
 
-func TestUndoAndTags(t *testing.T) {
-	forEachHistory(t, func(t *testing.T, u *undoTest) {
+func TestUndoAndTagsAtLevel10(t *testing.T) {
+	forEachHistoryAt(t, 10, func(t *testing.T, u *undoTest) {
 		for _, name := range []string{"both", "reviewed", "tagged"} {
 			u.put("desk", name, "old")
 		}
@@ -329,8 +329,8 @@ func TestUndoAndTags(t *testing.T) {
 	})
 }
 
-func TestUndoAndACLs(t *testing.T) {
-	forEachHistory(t, func(t *testing.T, u *undoTest) {
+func TestUndoAndACLsAtLevel10(t *testing.T) {
+	forEachHistoryAt(t, 10, func(t *testing.T, u *undoTest) {
 		publish := func(key, name string) {
 			acl := &pb.ACL{Entries: []*pb.ACLEntry{{Grantee: protocol.Everybody, Permission: "READ"}}}
 			u.send(key, setAttributesCommand("docs", name, &pb.AttributeChange{ReplaceAcl: true, Acl: acl}))
@@ -468,11 +468,12 @@ func TestUndoWhileOthersWrite(t *testing.T) {
 			u.send("", copyStepCommand(state.VersionFromPB(job), 1))
 			changes[name]()
 			j, _ := u.finish(job, 1)
-			if isAgain := name == "again"; j.Objects > 0 || (j.Kept == 1) != isAgain || (j.Copy.Undo.Stayed == 1) == isAgain {
+			isAgain, isTagged := name == "again", name == "tagged"
+			if (j.Objects == 1) != isTagged || (j.Kept == 1) != isAgain || (j.Copy.Undo.Stayed == 1) == (isAgain || isTagged) {
 				t.Errorf("the job is %v", j)
 			}
 		}
-		u.want("docs", "again=worse tagged=bad written=new")
+		u.want("docs", "again=worse tagged=old written=new")
 	})
 }
 

@@ -85,8 +85,16 @@ func (u *undoTest) expire(name string, versions ...*pb.Version) {
 
 // forEachHistory runs test for a bucket with versioning, with a trash, and with both.
 func forEachHistory(t *testing.T, test func(*testing.T, *undoTest)) {
+	forEachHistoryAt(t, state.FeatureLevel, test)
+}
+
+func forEachHistoryAt(t *testing.T, level uint32, test func(*testing.T, *undoTest)) {
 	for _, h := range []bucketHistory{withVersions, withTrash, withBoth} {
-		t.Run(h.name, func(t *testing.T) { test(t, newUndoTest(t, h)) })
+		t.Run(h.name, func(t *testing.T) {
+			u := &undoTest{machine: newMachine(t), history: h, nowMs: 1_700_000_000_000}
+			u.begin(level)
+			test(t, u)
+		})
 	}
 }
 
@@ -192,7 +200,7 @@ func (u *undoTest) undo(at *pb.Version, steps string, who ...string) *pb.PrefixJ
 	j, _ := u.finish(u.send("operator", undoCommand("docs", "", at, who...)).Version, 2)
 	count := func(word string) uint64 { return uint64(strings.Count(steps, word)) }
 	got := []uint64{j.Objects + j.Copy.Failed, j.Copy.Deleted, j.Copy.Undo.Stayed, j.Copy.Undo.Lost, j.Copy.Undo.Retagged}
-	want := []uint64{count("RESTORE"), count("DELETE"), count("BY_OTHER"), count("VERSION_GONE"), count("ATTRIBUTES")}
+	want := []uint64{count("RESTORE"), count("DELETE"), count("BY_OTHER"), count("VERSION_GONE"), count(" ATTRIBUTES")}
 	if j.State != "done" || fmt.Sprint(got) != fmt.Sprint(want) {
 		u.tb.Fatalf("the job is %v after the preview %q", j, steps)
 	}

@@ -3,7 +3,8 @@ package state
 import (
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/backup/pointintime"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -15,6 +16,8 @@ import (
 //
 // The change of a restore or an undo says as of which version it has restored the name. The walk skips the changes in
 // between, because they no longer have any effect.
+//
+// From feature level 11 on, a change of tags or of the ACL does not stop the walk. undo_attributes.go takes those back.
 
 // freeUndoRows is how many rows of a name a walk reads before they count toward the step's budget.
 const freeUndoRows = 4
@@ -36,7 +39,8 @@ type nameChange struct {
 }
 
 // chooseUndone continues the walk of a name, and reports whether it has ended. If w.Oldest is then set, the name is to
-// get source, or to be deleted if that is nil. Otherwise it stays as it is.
+// get source, or to be deleted if that is nil. Otherwise it keeps its object, and source is set only if that is to get other
+// attributes.
 func (s *copyStep) chooseUndone(h *nameHistory, w *record.UndoWalk) (source *record.Object, known bool) {
 	walk := undoWalk{w, s, h}
 	if !walk.readRows() {
@@ -47,12 +51,27 @@ func (s *copyStep) chooseUndone(h *nameHistory, w *record.UndoWalk) (source *rec
 			walk.giveUp()
 		}
 	}
+	s.replacedAttributes = nil
+	if w.Reason == pb.RestoreStep_VERSION_GONE || w.Reason == pb.RestoreStep_CHANGED_AGAIN {
+		w.MovedFrom = ""
+		return source, true
+	}
+	if w.MovedFrom != "" && source == nil { // An object that the move has overwritten comes back in any case.
+		w.Oldest = nil
+	}
 	kept := source
 	if w.Oldest == nil {
 		kept = h.current
 	}
-	isWorse := w.Reason == pb.RestoreStep_VERSION_GONE || w.Reason == pb.RestoreStep_CHANGED_AGAIN
-	if !isWorse && s.mayIncludeTheirs(kept.GetRetagged()) {
+	undone, isComplete := s.undoAttributes(kept)
+	if undone != nil {
+		source = proto.CloneOf(kept)
+		source.Attributes, s.replacedAttributes = undone, kept.Attributes
+	}
+	switch {
+	case w.MovedFrom != "":
+		w.Reason = pb.RestoreStep_MOVED_HERE
+	case !isComplete:
 		w.Reason = pb.RestoreStep_ATTRIBUTES
 	}
 	return source, true
@@ -111,6 +130,30 @@ func (w undoWalk) visitObject(p period) {
 	if !w.isSkipped(VersionFromPB(p.begun.Version)) {
 		w.SkipTo = nil // A restore has copied this object, also with tags from after its restore point.
 	}
+	if w.step.level() < attributeHistoryLevel {
+		w.judgeTags(p)
+	}
+	w.judge(nameChange{Change: p.begun, left: p.visibleObject(), asOf: p.asOf})
+	if w.step.level() >= attributeHistoryLevel && VersionFromPB(w.Oldest) == VersionFromPB(p.begun.Version) {
+		w.noteTakenBack(p)
+	}
+}
+
+// noteTakenBack records what the user must know about an object of the senders that the undo takes back.
+func (w undoWalk) noteTakenBack(p period) {
+	begun := VersionFromPB(p.begun.Version)
+	isOthers := func(c *record.Change) bool { return begun.Less(VersionFromPB(c.Version)) && !w.step.isTheirs(c.By) }
+	if slices.ContainsFunc(p.object.Retagged, isOthers) {
+		w.Reason = pb.RestoreStep_DROPS_ATTRIBUTES
+	}
+	if begun == bornVersion(p.object) && w.MovedFrom == "" {
+		w.MovedFrom = w.step.findMissingSource(p.object)
+	}
+}
+
+// judgeTags lets somebody else's change of tags or of the ACL stop the walk, as it does below feature level 11.
+func (w undoWalk) judgeTags(p period) {
+	ended := VersionFromPB(p.ended.Version)
 	for _, c := range slices.Backward(p.object.Retagged) {
 		at := VersionFromPB(c.Version)
 		isAfterEnd := !ended.IsZero() && ended.Less(at)
@@ -120,7 +163,6 @@ func (w undoWalk) visitObject(p period) {
 			break
 		}
 	}
-	w.judge(nameChange{Change: p.begun, left: p.visibleObject(), asOf: p.asOf})
 }
 
 // checkLink notices if versions that matter are missing between the last change and p. p is zero after the oldest row.
@@ -238,11 +280,7 @@ func (w undoWalk) isLater(c *record.Change) bool {
 
 // isOld reports whether a change was made before the restore point.
 func (s *copyStep) isOld(c *record.Change) bool {
-	at := VersionFromPB(s.job.Copy.At)
-	if t, isDated := pointintime.Parse(at); isDated {
-		return c.GetUnixMs()/1000 < t.Second
-	}
-	return !at.Less(VersionFromPB(c.GetVersion()))
+	return isChangeBefore(c, VersionFromPB(s.job.Copy.At))
 }
 
 // isTheirs reports whether the undo is about the sender with this number.
@@ -263,7 +301,7 @@ func (s *copyStep) isTheirs(number uint64) bool {
 	return is
 }
 
-// mayIncludeTheirs reports whether a list that addChange has made may have a change that the undo is about.
+// mayIncludeTheirs reports whether a list of changes may have a change that the undo is about.
 func (s *copyStep) mayIncludeTheirs(changes []*record.Change) bool {
 	return slices.ContainsFunc(changes, func(c *record.Change) bool {
 		mayBeTheirs := c.By == 0 || s.isTheirs(c.By)

@@ -146,6 +146,8 @@ func (s *copyStep) returnVersion(n named, r returning, isVersioned bool) {
 		if r.Replaced == nil {
 			s.keepShadow(v.Bucket, v.Name, spanOfTrashed(r.trashed))
 		}
+		past := rewindAttributes(r.Object, VersionFromPB(s.job.Copy.At))
+		r.Attributes, r.AttributesChanged, r.Retagged = past.Attributes, past.AttributesChanged, past.Retagged
 		had := ownAttributes(r.Object)
 		s.restoreAttributes(v.Bucket, r.Object, r.trashed.Ended)
 		r.Attributes = s.withoutBlockedGrants(v.Bucket, r.Attributes)

@@ -73,6 +73,7 @@ func (v *Stored) isIndexed() bool {
 // reference counts.
 func (a *applier) enter(v *Stored) {
 	a.countStored(v.Area, v.Bucket, v.Name, v.Object, 1)
+	a.limitAttributeLifetime(v)
 	a.rewrite(v)
 	a.indexTags(v)
 	if v.isIndexed() {

@@ -801,8 +801,10 @@ type ObjectInfo struct {
 	// Only in the response to a lookup: the midnight from which lifecycle rules count its days, if its date says an earlier one.
 	AgesFromUnixMs int64 `protobuf:"varint,1190,opt,name=ages_from_unix_ms,json=agesFromUnixMs,proto3" json:"ages_from_unix_ms,omitempty"`
 	// Only on request: who has stored it, and who has replaced or deleted it. They are recorded from feature level 10 on.
-	By            *Sender `protobuf:"bytes,1400,opt,name=by,proto3" json:"by,omitempty"`
-	EndedBy       *Sender `protobuf:"bytes,1401,opt,name=ended_by,json=endedBy,proto3" json:"ended_by,omitempty"`
+	By      *Sender `protobuf:"bytes,1400,opt,name=by,proto3" json:"by,omitempty"`
+	EndedBy *Sender `protobuf:"bytes,1401,opt,name=ended_by,json=endedBy,proto3" json:"ended_by,omitempty"`
+	// If it is not set, the object has no tags, or the caller may not read it.
+	MayHaveTags   bool `protobuf:"varint,1450,opt,name=may_have_tags,json=mayHaveTags,proto3" json:"may_have_tags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1017,6 +1019,13 @@ func (x *ObjectInfo) GetEndedBy() *Sender {
 		return x.EndedBy
 	}
 	return nil
+}
+
+func (x *ObjectInfo) GetMayHaveTags() bool {
+	if x != nil {
+		return x.MayHaveTags
+	}
+	return false
 }
 
 type Copy struct {
@@ -2477,7 +2486,7 @@ const file_wire_object_proto_rawDesc = "" +
 	"\x02at\x18P \x01(\v2\x12.ashlar.v1.VersionR\x02at\x12(\n" +
 	"\x0fknows_encrypted\x18\xca\x02 \x01(\bR\x0eknowsEncrypted\x12\"\n" +
 	"\fwith_senders\x18\xf8\n" +
-	" \x01(\bR\vwithSenders\"\xad\a\n" +
+	" \x01(\bR\vwithSenders\"\xd2\a\n" +
 	"\n" +
 	"ObjectInfo\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
@@ -2518,7 +2527,8 @@ const file_wire_object_proto_rawDesc = "" +
 	"\x02by\x18\xf8\n" +
 	" \x01(\v2\x11.ashlar.v1.SenderR\x02by\x12-\n" +
 	"\bended_by\x18\xf9\n" +
-	" \x01(\v2\x11.ashlar.v1.SenderR\aendedBy\"e\n" +
+	" \x01(\v2\x11.ashlar.v1.SenderR\aendedBy\x12#\n" +
+	"\rmay_have_tags\x18\xaa\v \x01(\bR\vmayHaveTags\"e\n" +
 	"\x04Copy\x12\x14\n" +
 	"\x05block\x18\x01 \x01(\rR\x05block\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\rR\x04node\x12\x18\n" +

@@ -780,6 +780,18 @@ func (m *ObjectInfo) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.MayHaveTags {
+		i--
+		if m.MayHaveTags {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x5a
+		i--
+		dAtA[i] = 0xd0
+	}
 	if m.EndedBy != nil {
 		size, err := m.EndedBy.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -2717,6 +2729,9 @@ func (m *ObjectInfo) SizeVT() (n int) {
 	if m.EndedBy != nil {
 		l = m.EndedBy.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.MayHaveTags {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -6135,6 +6150,26 @@ func (m *ObjectInfo) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 1450:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MayHaveTags", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.MayHaveTags = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -84,14 +84,18 @@ const (
 	RestoreStep_NONE RestoreStep_Reason = 0
 	// Somebody else has changed the name after the senders.
 	RestoreStep_CHANGED_BY_OTHER RestoreStep_Reason = 1
-	// Somebody else has changed the tags or the ACL of the senders' version. That may be an older one, which is restored.
+	// Below feature level 11: the senders' version stays, because somebody else has changed its tags or its ACL.
 	RestoreStep_TAGGED_BY_OTHER RestoreStep_Reason = 2
 	// The version to bring back was deleted by its id, or has expired.
 	RestoreStep_VERSION_GONE RestoreStep_Reason = 3
-	// The senders have changed the tags or the ACL, whose old values are not kept. It can come with any action.
+	// The tags or the ACL cannot be brought back in full. It can come with any action, and also in a restore.
 	RestoreStep_ATTRIBUTES RestoreStep_Reason = 4
 	// The senders have changed the name again while the job ran. No preview has it.
 	RestoreStep_CHANGED_AGAIN RestoreStep_Reason = 5
+	// The senders' version is taken back, and with it the tags or the ACL that somebody else has given it.
+	RestoreStep_DROPS_ATTRIBUTES RestoreStep_Reason = 6
+	// The senders have moved an object here from a place that the undo does not cover, and it is not back there.
+	RestoreStep_MOVED_HERE RestoreStep_Reason = 7
 )
 
 // Enum value maps for RestoreStep_Reason.
@@ -103,6 +107,8 @@ var (
 		3: "VERSION_GONE",
 		4: "ATTRIBUTES",
 		5: "CHANGED_AGAIN",
+		6: "DROPS_ATTRIBUTES",
+		7: "MOVED_HERE",
 	}
 	RestoreStep_Reason_value = map[string]int32{
 		"NONE":             0,
@@ -111,6 +117,8 @@ var (
 		"VERSION_GONE":     3,
 		"ATTRIBUTES":       4,
 		"CHANGED_AGAIN":    5,
+		"DROPS_ATTRIBUTES": 6,
+		"MOVED_HERE":       7,
 	}
 )
 
@@ -1431,8 +1439,10 @@ type RestoreStep struct {
 	Size           uint64             `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
 	ModifiedUnixMs int64              `protobuf:"varint,4,opt,name=modified_unix_ms,json=modifiedUnixMs,proto3" json:"modified_unix_ms,omitempty"`
 	Reason         RestoreStep_Reason `protobuf:"varint,1400,opt,name=reason,proto3,enum=ashlar.v1.RestoreStep_Reason" json:"reason,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// With MOVED_HERE: BUCKET/NAME, or only the bucket if that is another one.
+	MovedFrom     string `protobuf:"bytes,1450,opt,name=moved_from,json=movedFrom,proto3" json:"moved_from,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RestoreStep) Reset() {
@@ -1498,6 +1508,13 @@ func (x *RestoreStep) GetReason() RestoreStep_Reason {
 		return x.Reason
 	}
 	return RestoreStep_NONE
+}
+
+func (x *RestoreStep) GetMovedFrom() string {
+	if x != nil {
+		return x.MovedFrom
+	}
+	return ""
 }
 
 // PrefixCheckRequest asks whether a job would end whole, for one page of its objects. It changes nothing. If the job
@@ -1896,20 +1913,22 @@ const file_wire_prefix_proto_rawDesc = "" +
 	"\bleft_out\x18\x02 \x01(\v2\x12.ashlar.v1.LeftOutR\aleftOut\x12,\n" +
 	"\x04next\x18\x03 \x01(\v2\x18.ashlar.v1.RestoreCursorR\x04next\x12'\n" +
 	"\x04undo\x18\xf8\n" +
-	" \x01(\v2\x12.ashlar.v1.UndoJobR\x04undo\"\xff\x02\n" +
+	" \x01(\v2\x12.ashlar.v1.UndoJobR\x04undo\"\xc6\x03\n" +
 	"\vRestoreStep\x125\n" +
 	"\x06action\x18\x01 \x01(\x0e2\x1d.ashlar.v1.RestoreStep.ActionR\x06action\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x04R\x04size\x12(\n" +
 	"\x10modified_unix_ms\x18\x04 \x01(\x03R\x0emodifiedUnixMs\x126\n" +
 	"\x06reason\x18\xf8\n" +
-	" \x01(\x0e2\x1d.ashlar.v1.RestoreStep.ReasonR\x06reason\";\n" +
+	" \x01(\x0e2\x1d.ashlar.v1.RestoreStep.ReasonR\x06reason\x12\x1e\n" +
+	"\n" +
+	"moved_from\x18\xaa\v \x01(\tR\tmovedFrom\";\n" +
 	"\x06Action\x12\r\n" +
 	"\tUNCHANGED\x10\x00\x12\v\n" +
 	"\aRESTORE\x10\x01\x12\n" +
 	"\n" +
 	"\x06DELETE\x10\x02\x12\t\n" +
-	"\x05STAYS\x10\x03\"r\n" +
+	"\x05STAYS\x10\x03\"\x98\x01\n" +
 	"\x06Reason\x12\b\n" +
 	"\x04NONE\x10\x00\x12\x14\n" +
 	"\x10CHANGED_BY_OTHER\x10\x01\x12\x13\n" +
@@ -1917,7 +1936,10 @@ const file_wire_prefix_proto_rawDesc = "" +
 	"\fVERSION_GONE\x10\x03\x12\x0e\n" +
 	"\n" +
 	"ATTRIBUTES\x10\x04\x12\x11\n" +
-	"\rCHANGED_AGAIN\x10\x05\"\xcc\x02\n" +
+	"\rCHANGED_AGAIN\x10\x05\x12\x14\n" +
+	"\x10DROPS_ATTRIBUTES\x10\x06\x12\x0e\n" +
+	"\n" +
+	"MOVED_HERE\x10\a\"\xcc\x02\n" +
 	"\x12PrefixCheckRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x1b\n" +

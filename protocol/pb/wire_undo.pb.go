@@ -190,10 +190,12 @@ type UndoJob struct {
 	Stayed uint64 `protobuf:"varint,2,opt,name=stayed,proto3" json:"stayed,omitempty"`
 	// Names that stay because the version to bring back is gone.
 	Lost uint64 `protobuf:"varint,3,opt,name=lost,proto3" json:"lost,omitempty"`
-	// Names whose object has tags or an ACL that the senders have changed.
+	// Names whose object may keep a change that the senders have made to its tags or its ACL.
 	Retagged uint64 `protobuf:"varint,4,opt,name=retagged,proto3" json:"retagged,omitempty"`
 	// Whether the senders have removed object versions from the bucket since the restore point, with any prefix.
-	Purged        UndoJob_Purged `protobuf:"varint,5,opt,name=purged,proto3,enum=ashlar.v1.UndoJob_Purged" json:"purged,omitempty"`
+	Purged UndoJob_Purged `protobuf:"varint,5,opt,name=purged,proto3,enum=ashlar.v1.UndoJob_Purged" json:"purged,omitempty"`
+	// From feature level 11 on: the names with the reason MOVED_HERE.
+	Moved         uint64 `protobuf:"varint,6,opt,name=moved,proto3" json:"moved,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -263,6 +265,13 @@ func (x *UndoJob) GetPurged() UndoJob_Purged {
 	return UndoJob_NONE
 }
 
+func (x *UndoJob) GetMoved() uint64 {
+	if x != nil {
+		return x.Moved
+	}
+	return 0
+}
+
 var File_wire_undo_proto protoreflect.FileDescriptor
 
 const file_wire_undo_proto_rawDesc = "" +
@@ -274,13 +283,14 @@ const file_wire_undo_proto_rawDesc = "" +
 	"SenderName\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
-	"\x05owner\x18\x03 \x01(\tR\x05owner\"\xdd\x01\n" +
+	"\x05owner\x18\x03 \x01(\tR\x05owner\"\xf3\x01\n" +
 	"\aUndoJob\x12'\n" +
 	"\x03who\x18\x01 \x03(\v2\x15.ashlar.v1.SenderNameR\x03who\x12\x16\n" +
 	"\x06stayed\x18\x02 \x01(\x04R\x06stayed\x12\x12\n" +
 	"\x04lost\x18\x03 \x01(\x04R\x04lost\x12\x1a\n" +
 	"\bretagged\x18\x04 \x01(\x04R\bretagged\x121\n" +
-	"\x06purged\x18\x05 \x01(\x0e2\x19.ashlar.v1.UndoJob.PurgedR\x06purged\".\n" +
+	"\x06purged\x18\x05 \x01(\x0e2\x19.ashlar.v1.UndoJob.PurgedR\x06purged\x12\x14\n" +
+	"\x05moved\x18\x06 \x01(\x04R\x05moved\".\n" +
 	"\x06Purged\x12\b\n" +
 	"\x04NONE\x10\x00\x12\f\n" +
 	"\bIN_TRASH\x10\x01\x12\f\n" +

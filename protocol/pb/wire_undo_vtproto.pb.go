@@ -147,6 +147,11 @@ func (m *UndoJob) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Moved != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Moved))
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.Purged != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Purged))
 		i--
@@ -243,6 +248,9 @@ func (m *UndoJob) SizeVT() (n int) {
 	}
 	if m.Purged != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Purged))
+	}
+	if m.Moved != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Moved))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -639,6 +647,25 @@ func (m *UndoJob) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.Purged |= UndoJob_Purged(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Moved", wireType)
+			}
+			m.Moved = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Moved |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

@@ -23,6 +23,8 @@ const maxSnapshots = 6
 func (w *world) act() {
 	bucket, name := seeded.Pick(w.rng, buckets...), seeded.Pick(w.rng, names...)
 	switch n := w.rng.IntN(112); {
+	case n < 6 && w.m.Level() == state.FeatureLevel:
+		w.tag(bucket, name, &pb.Meta{Key: "state", Value: w.newName("tag")})
 	case n < 30:
 		w.put(bucket, name)
 	case n < 42:
@@ -61,6 +63,12 @@ func (w *world) act() {
 	case len(w.snapshots) > 0:
 		w.deleteSnapshot(w.rng.IntN(len(w.snapshots)))
 	}
+}
+
+func (w *world) tag(bucket, name string, tag *pb.Meta) {
+	w.apply(&record.Command{Body: &record.Command_SetAttributes{SetAttributes: &pb.AttributesRequest{
+		Bucket: bucket, Name: name, Change: &pb.AttributeChange{Tags: &pb.Tags{Tags: []*pb.Meta{tag}}},
+	}}})
 }
 
 func (w *world) purge(bucket string) {

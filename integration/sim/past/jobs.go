@@ -169,7 +169,11 @@ func (w *world) checkEnd(j job, now map[string]object) (hasEnded bool) {
 		due = slices.Sorted(maps.Keys(past))
 	}
 	for _, name := range due {
-		if strings.HasPrefix(name, j.prefix) && !slices.Contains(j.contested, name) && now[name].content() != past[name].content() {
+		got := now[name].content()
+		if past[name].tags == "" && !strings.HasPrefix(j.kind, "restore") { // A copy asks only for the tags that its source has.
+			got.tags = ""
+		}
+		if strings.HasPrefix(name, j.prefix) && !slices.Contains(j.contested, name) && got != past[name].content() {
 			w.Fail("job", "%+v is done, and %s is %+v; it was %+v then", j, name, now[name], past[name])
 		}
 	}

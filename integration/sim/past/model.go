@@ -45,6 +45,7 @@ type object struct {
 	size                        uint64
 	modified                    int64
 	contentType, inline, hashes string
+	tags                        string
 }
 
 type snapshot struct {
@@ -116,7 +117,11 @@ func (w *world) lookUp(bucket, name string, at *pb.Version) (object, error) {
 	if o.IsInline && o.ContentType != "text/"+string(ans.Inline) {
 		w.Fail("inline", "%s/%s was put as %s, and has %q", bucket, name, o.ContentType, ans.Inline)
 	}
-	return object{state.VersionFromPB(o.Version), o.Size, o.ModifiedUnixMs, o.ContentType, string(ans.Inline), string(ans.Blocks.GetHashes())}, nil
+	tags := ""
+	for _, tag := range o.Attributes.GetTags().GetTags() {
+		tags += tag.Key + "=" + tag.Value + " "
+	}
+	return object{state.VersionFromPB(o.Version), o.Size, o.ModifiedUnixMs, o.ContentType, string(ans.Inline), string(ans.Blocks.GetHashes()), tags}, nil
 }
 
 // pickMoment prefers the moments around the horizon, the oldest version that is readable without a snapshot.

@@ -32,7 +32,7 @@ func TestMutantsOfSeconds(t *testing.T) {
 }
 
 func TestMutantsOfUndo(t *testing.T) {
-	for rule := state.UndoNeedsLink; rule <= state.UndoNoticesChange; rule++ {
+	for _, rule := range []state.Rule{state.UndoNeedsLink, state.UndoSkipsUndone, state.UndoNoticesChange} {
 		t.Run(rule.String(), func(t *testing.T) {
 			seeded.CatchMutant(t, past.RunUndo, func(table state.Table) (*state.Machine, error) { return state.OpenWithout(table, rule) }, mutantSeeds)
 		})

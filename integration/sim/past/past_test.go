@@ -25,7 +25,7 @@ func TestEveryMomentEqualsTheModel(t *testing.T) {
 		"restore done", "restore of a deleted bucket done", "copy of the past done", "copy of a published snapshot done", "job lapsed", "later write spared", "deleted by a restore",
 		"published snapshot read", "change of a published snapshot", "snapshot in use",
 		"scheduled snapshot taken", "scheduled snapshot pruned", "kept for its hour", "kept for its use", "preview compared",
-		"moved out of a snapshot",
+		"moved out of a snapshot", "set-attributes",
 	}
 	for _, event := range seeded.RunSeeds(t, past.Run, *first, *seeds, events) {
 		t.Errorf("never happened: %s", event)
@@ -56,7 +56,7 @@ func TestEverySecondEqualsTheModelOrIsRefused(t *testing.T) {
 func TestEveryUndoEqualsTheOracle(t *testing.T) {
 	events := []string{
 		"step compared", "name taken back", "name changed again", "quota exceeded", "snapshot restored", "version expired",
-		"RESTORE", "DELETE", "UNCHANGED", "CHANGED_BY_OTHER", "TAGGED_BY_OTHER", "VERSION_GONE", "ATTRIBUTES",
+		"RESTORE", "DELETE", "UNCHANGED", "CHANGED_BY_OTHER", "DROPS_ATTRIBUTES", "VERSION_GONE", "tags taken back",
 		"append-upload", "delete-versions", "undelete", "delete-prefix-step", "copy-prefix", "empty-trash", "moved out of the trash",
 	}
 	for _, event := range seeded.RunSeeds(t, past.RunUndo, *first, cmp.Or(*seeds, tier.Pick[uint64](6, 60, 2000)), events) {

@@ -41,7 +41,7 @@ func (w *world) putParts(name string, parts ...string) {
 	}}})
 }
 
-// The random runs have neither objects of many pages nor tags.
+// The random runs have no objects of many pages.
 func TestPreviewComparesPartsAndTags(t *testing.T) {
 	w := newWorld(1, state.Open)
 	w.setTrash(buckets[0], true)

@@ -54,6 +54,7 @@ type undoWorld struct {
 //   - preview: each page of a preview lists what the oracle says.
 //   - undo: each change of a job is what the oracle says at that moment, also while others write. When the job is done,
 //     nothing is left to take back, and its counters equal the preview.
+//   - tags: no tag that the senders have set since the restore point is left, and no tag shields content.
 //   - loss: where versions are missing, an undo still changes no name that the oracle leaves alone. It reports each name
 //     that does not end as the oracle says.
 //   - versions: an undo removes no object version.
@@ -138,10 +139,7 @@ func (w *undoWorld) changeBucket() {
 		q := &pb.DeleteRequest{Bucket: w.bucket, Items: []*pb.DeleteItem{{Name: name}}, AlwaysMarks: true}
 		w.apply(&record.Command{Body: &record.Command_Delete{Delete: q}})
 	case n < 62:
-		tag := &pb.Meta{Key: w.forKey, Value: strconv.Itoa(len(w.tagged))}
-		w.apply(&record.Command{Body: &record.Command_SetAttributes{SetAttributes: &pb.AttributesRequest{
-			Bucket: w.bucket, Name: name, Change: &pb.AttributeChange{Tags: &pb.Tags{Tags: []*pb.Meta{tag}}},
-		}}})
+		w.tag(w.bucket, name, &pb.Meta{Key: w.forKey, Value: strconv.Itoa(len(w.tagged))})
 		w.tagged = append(w.tagged, instant{w.m.Version(), w.now})
 	case n < 66:
 		w.rename(name)
@@ -274,12 +272,12 @@ func (w *undoWorld) noteEvents(c *record.Command) {
 			for !events[e.follows].isBefore(at) {
 				e.follows--
 			}
-			for e.follows < last && events[e.follows+1].isTag { // Snapshots keep no old tags.
-				e.follows++
+			if then := events[e.follows].after; !then.equals(after) {
+				w.Fail("tags", "a restore has made %s %v; it was %v", name, after, then)
 			}
 		}
 		if isUndo {
-			e.follows = w.checkChange(name, after)
+			e.follows = w.checkChange(name, after, e.isTag)
 		}
 		w.events[name] = append(events, e)
 	}
@@ -310,10 +308,14 @@ func (w *undoWorld) isExact(name string) bool {
 }
 
 // checkChange checks a change of the running undo, and returns the index of the event that it restores.
-func (w *undoWorld) checkChange(name string, after shown) int {
-	v := w.undoing.judge(w.events[name], w.tagged)
+func (w *undoWorld) checkChange(name string, after shown, isTag bool) int {
+	v := w.undoing.judge(w.events[name])
 	switch {
-	case v.acts && v.result.equals(after):
+	case w.undoing.hasTheirTag(after, w.tagged):
+		w.Fail("tags", "%+v has made %s %v, after %+v", w.undoing, name, after, w.events[name])
+	case isTag && v.result.content == after.content:
+		w.Counts["tags taken back"]++
+	case v.acts && v.result.content == after.content:
 		w.Counts["name taken back"]++
 	case w.isExact(name) || !v.acts && !w.blurred[name]:
 		w.Fail("undo", "%+v has made %s %v; the oracle says %+v of %+v", w.undoing, name, after, v, w.events[name])
@@ -350,7 +352,7 @@ func (w *undoWorld) undo() {
 	}
 	verdicts, lengths := map[string]verdict{}, map[string]int{}
 	for _, name := range names {
-		verdicts[name], lengths[name] = w.undoing.judge(w.events[name], w.tagged), len(w.events[name])
+		verdicts[name], lengths[name] = w.undoing.judge(w.events[name]), len(w.events[name])
 		w.checkStep(name, steps[name], verdicts[name])
 	}
 	w.undoing.upto = state.VersionFromPB(begun.Version)
@@ -399,7 +401,16 @@ func (w *undoWorld) previewUndo() (map[string]string, error) {
 }
 
 func (w *undoWorld) checkStep(name, got string, v verdict) {
-	want := v.step(w.show(name))
+	current := w.show(name)
+	want, withTags := v.step(current), fmt.Sprint(pb.RestoreStep_RESTORE, " ", v.reason)
+	got = strings.Replace(got, pb.RestoreStep_DROPS_ATTRIBUTES.String(), pb.RestoreStep_NONE.String(), 1)
+	if keepsContent := current.content != "" && v.result.content == current.content; keepsContent {
+		// The senders may also have changed tags by a restore, which the oracle does not follow.
+		wasTagged := slices.ContainsFunc(w.events[name], func(e event) bool { return e.isTag })
+		if w.undoing.hasTheirTag(current, w.tagged) || wasTagged && got == withTags {
+			want = withTags
+		}
+	}
 	switch {
 	case got == want:
 		w.Counts["step compared"]++
@@ -413,8 +424,9 @@ func (w *undoWorld) checkStep(name, got string, v verdict) {
 // checkUntouched checks a name that nobody has changed while the job ran.
 func (w *undoWorld) checkUntouched(name string, v verdict, j *pb.PrefixJobInfo) {
 	isReported := !w.isExact(name) && (j.Copy.Undo.Lost > 0 || j.Copy.Undo.Purged == pb.UndoJob_FOR_GOOD)
+	current := w.show(name)
 	switch {
-	case v.result.equals(w.show(name)), isReported, w.blurred[name]:
+	case v.result.content == current.content && !w.undoing.hasTheirTag(current, w.tagged), isReported, w.blurred[name]:
 	case slices.ContainsFunc(j.Copy.Failures, func(f *pb.CopyFailure) bool { return f.Name == name && protocol.Kind(f.Kind) == protocol.QuotaExceeded }):
 		w.Counts["quota exceeded"]++
 	default:
@@ -431,7 +443,7 @@ func (w *undoWorld) checkCounters(j *pb.PrefixJobInfo, steps map[string]string) 
 	}
 	undo := j.Copy.Undo
 	got := []uint64{j.Objects + j.Copy.Failed, j.Copy.Deleted, j.Copy.Skipped, undo.Stayed, undo.Lost, undo.Retagged, j.Kept}
-	want := []uint64{count("RESTORE"), count("DELETE"), count("UNCHANGED"), count("BY_OTHER"), count("VERSION_GONE"), count("ATTRIBUTES"), 0}
+	want := []uint64{count("RESTORE"), count("DELETE"), count("UNCHANGED"), count("BY_OTHER"), count("VERSION_GONE"), count(" ATTRIBUTES"), 0}
 	if !slices.Equal(got, want) {
 		w.Fail("undo", "the job is %v after the preview %v", j, steps)
 	}

@@ -63,29 +63,29 @@ type verdict struct {
 	reason   pb.RestoreStep_Reason
 }
 
-// judge is the oracle. events has every change of a name, and begins with an empty one. tagged has the instants of tags.
-func (q undoQuery) judge(events []event, tagged []instant) verdict {
+// judge is the oracle of content. events has every change of a name, and begins with an empty one.
+func (q undoQuery) judge(events []event) verdict {
 	last := len(events) - 1
 	v := verdict{restored: last, result: events[last].after}
 	obstacle := pb.RestoreStep_NONE
 	for i := last; !events[i].isBefore(q.at); {
 		e := events[i]
+		if e.isTag {
+			i--
+			continue
+		}
 		isTheirs, isLater := slices.Contains(q.who, e.by), q.upto.Less(e.version)
 		if isTheirs && isLater {
 			return verdict{result: events[last].after, reason: pb.RestoreStep_CHANGED_AGAIN}
 		}
-		if isTheirs && !e.isTag && obstacle != pb.RestoreStep_NONE {
+		if isTheirs && obstacle != pb.RestoreStep_NONE {
 			v.reason = obstacle
 			break
 		}
 		next := i - 1
 		switch {
-		case isTheirs && e.isTag:
 		case isTheirs:
 			v = verdict{acts: true, restored: next, result: events[next].after}
-		case e.isTag && obstacle == pb.RestoreStep_NONE:
-			obstacle = pb.RestoreStep_TAGGED_BY_OTHER
-		case e.isTag:
 		case e.follows < next && !isLater:
 			next = e.follows
 		case v.acts:
@@ -95,15 +95,18 @@ func (q undoQuery) judge(events []event, tagged []instant) verdict {
 		}
 		i = next
 	}
-	for _, who := range q.who {
-		if number, isTagged := v.result.tags[who]; isTagged && !tagged[number].isBefore(q.at) {
-			v.reason = pb.RestoreStep_ATTRIBUTES
-		}
-	}
 	return v
 }
 
-// step returns the line of a preview for a name that now has current. It is empty if the name is not listed.
+// hasTheirTag reports whether s has a tag that the undo must take back. tagged has the instants of tags.
+func (q undoQuery) hasTheirTag(s shown, tagged []instant) bool {
+	return slices.ContainsFunc(q.who, func(who string) bool {
+		number, isTagged := s.tags[who]
+		return isTagged && !tagged[number].isBefore(q.at)
+	})
+}
+
+// step returns the line of a preview for a name that now has current, apart from its tags. It is empty if the name is not listed.
 func (v verdict) step(current shown) string {
 	action := pb.RestoreStep_STAYS
 	switch {
@@ -112,7 +115,7 @@ func (v verdict) step(current shown) string {
 	case !v.acts:
 	case v.result.content == "" && current.content == "":
 		return ""
-	case v.result.equals(current):
+	case v.result.content == current.content:
 		action = pb.RestoreStep_UNCHANGED
 	case v.result.content == "":
 		action = pb.RestoreStep_DELETE

@@ -1,7 +1,7 @@
 // Package past simulates snapshots and point-in-time reads. It compares the real state machine with a model that saves
 // every bucket after every command.
 //
-// Clients put, delete, undelete, copy, move and restore, while versioning and the trash are switched. Buckets are deleted
+// Clients put, tag, delete, undelete, copy, move and restore, while versioning and the trash are switched. Buckets are deleted
 // and restored. Snapshots come and go, by hand and by a schedule, and are published.
 // Leaders change, collect garbage, and send their commands late,
 // twice or too early. Some worlds begin at feature level 2, and some are restored from a backup. The checkers are:

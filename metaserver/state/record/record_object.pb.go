@@ -239,8 +239,11 @@ type Object struct {
 	SourceUnixMs int64 `protobuf:"varint,1404,opt,name=source_unix_ms,json=sourceUnixMs,proto3" json:"source_unix_ms,omitempty"`
 	// Set if it has become the newest version of its name again.
 	Returned *Return `protobuf:"bytes,1402,opt,name=returned,proto3" json:"returned,omitempty"`
-	// Each sender's last change of its tags or its ACL, the oldest first.
-	Retagged      []*Change `protobuf:"bytes,1403,rep,name=retagged,proto3" json:"retagged,omitempty"`
+	// The changes of its tags or its ACL, the oldest first (state/object_attributehistory.go). At feature level 10, only each
+	// sender's last one is listed.
+	Retagged []*Change `protobuf:"bytes,1403,rep,name=retagged,proto3" json:"retagged,omitempty"`
+	// From feature level 11 on, if it was moved into a bucket with a trash or versioning: its former bucket and name.
+	MovedFrom     *pb.ObjectVersion `protobuf:"bytes,1450,opt,name=moved_from,json=movedFrom,proto3" json:"moved_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -499,13 +502,24 @@ func (x *Object) GetRetagged() []*Change {
 	return nil
 }
 
+func (x *Object) GetMovedFrom() *pb.ObjectVersion {
+	if x != nil {
+		return x.MovedFrom
+	}
+	return nil
+}
+
 // Change says who has changed something, and when.
 type Change struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 0 stands for several senders.
-	By            uint64      `protobuf:"varint,1,opt,name=by,proto3" json:"by,omitempty"`
-	Version       *pb.Version `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
-	UnixMs        int64       `protobuf:"varint,3,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
+	By      uint64      `protobuf:"varint,1,opt,name=by,proto3" json:"by,omitempty"`
+	Version *pb.Version `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	UnixMs  int64       `protobuf:"varint,3,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
+	// From feature level 11 on, for a change of attributes: those that it has replaced, unless they are not kept.
+	Before *pb.Attributes `protobuf:"bytes,4,opt,name=before,proto3" json:"before,omitempty"`
+	// A restore or an undo has made that change.
+	Restores      bool `protobuf:"varint,5,opt,name=restores,proto3" json:"restores,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -559,6 +573,20 @@ func (x *Change) GetUnixMs() int64 {
 		return x.UnixMs
 	}
 	return 0
+}
+
+func (x *Change) GetBefore() *pb.Attributes {
+	if x != nil {
+		return x.Before
+	}
+	return nil
+}
+
+func (x *Change) GetRestores() bool {
+	if x != nil {
+		return x.Restores
+	}
+	return false
 }
 
 // Return says how an old version has become the newest: the one above it was deleted by its id, or it was undeleted.
@@ -1063,7 +1091,7 @@ const file_record_object_proto_rawDesc = "" +
 	"\x05count\x18\x03 \x01(\rR\x05count\"C\n" +
 	"\x11UnreferenceResult\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\rR\aapplied\x12\x14\n" +
-	"\x05stale\x18\x02 \x01(\rR\x05stale\"\xa4\n" +
+	"\x05stale\x18\x02 \x01(\rR\x05stale\"\xde\n" +
 	"\n" +
 	"\x06Object\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x12\n" +
@@ -1109,11 +1137,15 @@ const file_record_object_proto_rawDesc = "" +
 	"\breturned\x18\xfa\n" +
 	" \x01(\v2\x18.ashlar.record.v1.ReturnR\breturned\x125\n" +
 	"\bretagged\x18\xfb\n" +
-	" \x03(\v2\x18.ashlar.record.v1.ChangeR\bretagged\"_\n" +
+	" \x03(\v2\x18.ashlar.record.v1.ChangeR\bretagged\x128\n" +
+	"\n" +
+	"moved_from\x18\xaa\v \x01(\v2\x18.ashlar.v1.ObjectVersionR\tmovedFrom\"\xaa\x01\n" +
 	"\x06Change\x12\x0e\n" +
 	"\x02by\x18\x01 \x01(\x04R\x02by\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x17\n" +
-	"\aunix_ms\x18\x03 \x01(\x03R\x06unixMs\"\xca\x01\n" +
+	"\aunix_ms\x18\x03 \x01(\x03R\x06unixMs\x12-\n" +
+	"\x06before\x18\x04 \x01(\v2\x15.ashlar.v1.AttributesR\x06before\x12\x1a\n" +
+	"\brestores\x18\x05 \x01(\bR\brestores\"\xca\x01\n" +
 	"\x06Return\x120\n" +
 	"\x06change\x18\x01 \x01(\v2\x18.ashlar.record.v1.ChangeR\x06change\x12%\n" +
 	"\x0efollows_object\x18\x02 \x01(\bR\rfollowsObject\x120\n" +
@@ -1190,6 +1222,7 @@ var file_record_object_proto_goTypes = []any{
 	(*pb.Labels)(nil),         // 14: ashlar.v1.Labels
 	(*pb.Attributes)(nil),     // 15: ashlar.v1.Attributes
 	(*Lock)(nil),              // 16: ashlar.record.v1.Lock
+	(*pb.ObjectVersion)(nil),  // 17: ashlar.v1.ObjectVersion
 }
 var file_record_object_proto_depIdxs = []int32{
 	1,  // 0: ashlar.record.v1.Unreference.steps:type_name -> ashlar.record.v1.UnreferenceStep
@@ -1210,21 +1243,23 @@ var file_record_object_proto_depIdxs = []int32{
 	11, // 15: ashlar.record.v1.Object.ended_as_of:type_name -> ashlar.v1.Version
 	5,  // 16: ashlar.record.v1.Object.returned:type_name -> ashlar.record.v1.Return
 	4,  // 17: ashlar.record.v1.Object.retagged:type_name -> ashlar.record.v1.Change
-	11, // 18: ashlar.record.v1.Change.version:type_name -> ashlar.v1.Version
-	4,  // 19: ashlar.record.v1.Return.change:type_name -> ashlar.record.v1.Change
-	3,  // 20: ashlar.record.v1.Return.marker:type_name -> ashlar.record.v1.Object
-	4,  // 21: ashlar.record.v1.Return.first_end:type_name -> ashlar.record.v1.Change
-	11, // 22: ashlar.record.v1.Replacement.version:type_name -> ashlar.v1.Version
-	11, // 23: ashlar.record.v1.Replacement.successor:type_name -> ashlar.v1.Version
-	13, // 24: ashlar.record.v1.Job.blocks:type_name -> ashlar.v1.Blocks
-	11, // 25: ashlar.record.v1.Hold.version:type_name -> ashlar.v1.Version
-	8,  // 26: ashlar.record.v1.Hold.content:type_name -> ashlar.record.v1.Job
-	11, // 27: ashlar.record.v1.Hold.ended:type_name -> ashlar.v1.Version
-	28, // [28:28] is the sub-list for method output_type
-	28, // [28:28] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	17, // 18: ashlar.record.v1.Object.moved_from:type_name -> ashlar.v1.ObjectVersion
+	11, // 19: ashlar.record.v1.Change.version:type_name -> ashlar.v1.Version
+	15, // 20: ashlar.record.v1.Change.before:type_name -> ashlar.v1.Attributes
+	4,  // 21: ashlar.record.v1.Return.change:type_name -> ashlar.record.v1.Change
+	3,  // 22: ashlar.record.v1.Return.marker:type_name -> ashlar.record.v1.Object
+	4,  // 23: ashlar.record.v1.Return.first_end:type_name -> ashlar.record.v1.Change
+	11, // 24: ashlar.record.v1.Replacement.version:type_name -> ashlar.v1.Version
+	11, // 25: ashlar.record.v1.Replacement.successor:type_name -> ashlar.v1.Version
+	13, // 26: ashlar.record.v1.Job.blocks:type_name -> ashlar.v1.Blocks
+	11, // 27: ashlar.record.v1.Hold.version:type_name -> ashlar.v1.Version
+	8,  // 28: ashlar.record.v1.Hold.content:type_name -> ashlar.record.v1.Job
+	11, // 29: ashlar.record.v1.Hold.ended:type_name -> ashlar.v1.Version
+	30, // [30:30] is the sub-list for method output_type
+	30, // [30:30] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_record_object_proto_init() }

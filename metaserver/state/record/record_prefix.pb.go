@@ -633,7 +633,9 @@ type UndoWalk struct {
 	IsDone   bool                  `protobuf:"varint,9,opt,name=is_done,json=isDone,proto3" json:"is_done,omitempty"`
 	Reason   pb.RestoreStep_Reason `protobuf:"varint,10,opt,name=reason,proto3,enum=ashlar.v1.RestoreStep_Reason" json:"reason,omitempty"`
 	// In a job, it tells a later step whether the name has changed meanwhile. In a preview, it is the name.
-	Head          []byte `protobuf:"bytes,11,opt,name=head,proto3" json:"head,omitempty"`
+	Head []byte `protobuf:"bytes,11,opt,name=head,proto3" json:"head,omitempty"`
+	// From feature level 11 on: as in RestoreStep.
+	MovedFrom     string `protobuf:"bytes,12,opt,name=moved_from,json=movedFrom,proto3" json:"moved_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -745,6 +747,13 @@ func (x *UndoWalk) GetHead() []byte {
 	return nil
 }
 
+func (x *UndoWalk) GetMovedFrom() string {
+	if x != nil {
+		return x.MovedFrom
+	}
+	return ""
+}
+
 var File_record_prefix_proto protoreflect.FileDescriptor
 
 const file_record_prefix_proto_rawDesc = "" +
@@ -801,7 +810,7 @@ const file_record_prefix_proto_rawDesc = "" +
 	"\x06upload\x18\x03 \x01(\fR\x06upload\x12\x14\n" +
 	"\x05ready\x18\x04 \x01(\x04R\x05ready\x12/\n" +
 	"\x04walk\x18\xf8\n" +
-	" \x01(\v2\x1a.ashlar.record.v1.UndoWalkR\x04walk\"\xc2\x03\n" +
+	" \x01(\v2\x1a.ashlar.record.v1.UndoWalkR\x04walk\"\xe1\x03\n" +
 	"\bUndoWalk\x12$\n" +
 	"\x03row\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03row\x12*\n" +
 	"\x06change\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\x06change\x12!\n" +
@@ -815,7 +824,9 @@ const file_record_prefix_proto_rawDesc = "" +
 	"\ais_done\x18\t \x01(\bR\x06isDone\x125\n" +
 	"\x06reason\x18\n" +
 	" \x01(\x0e2\x1d.ashlar.v1.RestoreStep.ReasonR\x06reason\x12\x12\n" +
-	"\x04head\x18\v \x01(\fR\x04headB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
+	"\x04head\x18\v \x01(\fR\x04head\x12\x1d\n" +
+	"\n" +
+	"moved_from\x18\f \x01(\tR\tmovedFromB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
 
 var (
 	file_record_prefix_proto_rawDescOnce sync.Once

@@ -372,8 +372,11 @@ type Span struct {
 	// It has the object's references. Otherwise it is a shadow, and another row has them.
 	Owns bool `protobuf:"varint,4,opt,name=owns,proto3" json:"owns,omitempty"`
 	// What it waits for, one of the two: the cluster's count of time, or the end of the snapshots of this version.
-	DueElapsedMs  int64       `protobuf:"varint,5,opt,name=due_elapsed_ms,json=dueElapsedMs,proto3" json:"due_elapsed_ms,omitempty"`
-	Pin           *pb.Version `protobuf:"bytes,6,opt,name=pin,proto3" json:"pin,omitempty"`
+	DueElapsedMs int64       `protobuf:"varint,5,opt,name=due_elapsed_ms,json=dueElapsedMs,proto3" json:"due_elapsed_ms,omitempty"`
+	Pin          *pb.Version `protobuf:"bytes,6,opt,name=pin,proto3" json:"pin,omitempty"`
+	// From feature level 11 on: it has no object. It stands for the old attributes from object.born until ended, which the
+	// current object's row has (state/object_attributehistory.go).
+	OfAttributes  bool `protobuf:"varint,1450,opt,name=of_attributes,json=ofAttributes,proto3" json:"of_attributes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -450,6 +453,13 @@ func (x *Span) GetPin() *pb.Version {
 	return nil
 }
 
+func (x *Span) GetOfAttributes() bool {
+	if x != nil {
+		return x.OfAttributes
+	}
+	return false
+}
+
 // Timeline says how far back a bucket can be read (state/snapshot_horizon.go).
 type Timeline struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -459,7 +469,11 @@ type Timeline struct {
 	// From feature level 4 on: from this version on, the trash also has all noncurrent versions and delete markers.
 	VersionsHorizon *pb.Version `protobuf:"bytes,220,opt,name=versions_horizon,json=versionsHorizon,proto3" json:"versions_horizon,omitempty"`
 	// From feature level 8 on, while the bucket has versioning.
-	Versions      *VersionsPast `protobuf:"bytes,1100,opt,name=versions,proto3" json:"versions,omitempty"`
+	Versions *VersionsPast `protobuf:"bytes,1100,opt,name=versions,proto3" json:"versions,omitempty"`
+	// From feature level 11 on, while the trash is off and the bucket has lost nothing since: when it was turned off, and
+	// the horizon that it gets back.
+	PausedAt      *pb.Version `protobuf:"bytes,1450,opt,name=paused_at,json=pausedAt,proto3" json:"paused_at,omitempty"`
+	PausedHorizon *Moment     `protobuf:"bytes,1451,opt,name=paused_horizon,json=pausedHorizon,proto3" json:"paused_horizon,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -518,6 +532,20 @@ func (x *Timeline) GetVersionsHorizon() *pb.Version {
 func (x *Timeline) GetVersions() *VersionsPast {
 	if x != nil {
 		return x.Versions
+	}
+	return nil
+}
+
+func (x *Timeline) GetPausedAt() *pb.Version {
+	if x != nil {
+		return x.PausedAt
+	}
+	return nil
+}
+
+func (x *Timeline) GetPausedHorizon() *Moment {
+	if x != nil {
+		return x.PausedHorizon
 	}
 	return nil
 }
@@ -598,6 +626,8 @@ type Past struct {
 	Lost []*VersionGap `protobuf:"bytes,1103,rep,name=lost,proto3" json:"lost,omitempty"`
 	// What the last recovery has lost if it turns out not to be lossless.
 	LostIfRefuted []*VersionGap `protobuf:"bytes,1104,rep,name=lost_if_refuted,json=lostIfRefuted,proto3" json:"lost_if_refuted,omitempty"`
+	// The number of timelines with paused_at.
+	PausedTrashes uint32 `protobuf:"varint,1450,opt,name=paused_trashes,json=pausedTrashes,proto3" json:"paused_trashes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -707,6 +737,13 @@ func (x *Past) GetLostIfRefuted() []*VersionGap {
 		return x.LostIfRefuted
 	}
 	return nil
+}
+
+func (x *Past) GetPausedTrashes() uint32 {
+	if x != nil {
+		return x.PausedTrashes
+	}
+	return 0
 }
 
 // VersionsPast says for which times the versions of a bucket are complete (state/version_gaps.go). Seconds are Unix time.
@@ -881,22 +918,25 @@ const file_record_snapshot_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"I\n" +
 	"\vReleasedPin\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\"\n" +
-	"\x02at\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\x02at\"\xe6\x01\n" +
+	"\x02at\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\x02at\"\x8c\x02\n" +
 	"\x04Span\x120\n" +
 	"\x06object\x18\x01 \x01(\v2\x18.ashlar.record.v1.ObjectR\x06object\x12(\n" +
 	"\x05ended\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\x05ended\x12\"\n" +
 	"\rended_unix_ms\x18\x03 \x01(\x03R\vendedUnixMs\x12\x12\n" +
 	"\x04owns\x18\x04 \x01(\bR\x04owns\x12$\n" +
 	"\x0edue_elapsed_ms\x18\x05 \x01(\x03R\fdueElapsedMs\x12$\n" +
-	"\x03pin\x18\x06 \x01(\v2\x12.ashlar.v1.VersionR\x03pin\"\xd9\x01\n" +
+	"\x03pin\x18\x06 \x01(\v2\x12.ashlar.v1.VersionR\x03pin\x12$\n" +
+	"\rof_attributes\x18\xaa\v \x01(\bR\fofAttributes\"\xcd\x02\n" +
 	"\bTimeline\x122\n" +
 	"\ahorizon\x18\x01 \x01(\v2\x18.ashlar.record.v1.MomentR\ahorizon\x12\x1c\n" +
 	"\tsnapshots\x18\x02 \x01(\rR\tsnapshots\x12>\n" +
 	"\x10versions_horizon\x18\xdc\x01 \x01(\v2\x12.ashlar.v1.VersionR\x0fversionsHorizon\x12;\n" +
-	"\bversions\x18\xcc\b \x01(\v2\x1e.ashlar.record.v1.VersionsPastR\bversions\"O\n" +
+	"\bversions\x18\xcc\b \x01(\v2\x1e.ashlar.record.v1.VersionsPastR\bversions\x120\n" +
+	"\tpaused_at\x18\xaa\v \x01(\v2\x12.ashlar.v1.VersionR\bpausedAt\x12@\n" +
+	"\x0epaused_horizon\x18\xab\v \x01(\v2\x18.ashlar.record.v1.MomentR\rpausedHorizon\"O\n" +
 	"\x06Moment\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x17\n" +
-	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\"\xff\x03\n" +
+	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\"\xa7\x04\n" +
 	"\x04Past\x12.\n" +
 	"\x05since\x18\x01 \x01(\v2\x18.ashlar.record.v1.MomentR\x05since\x125\n" +
 	"\fprevious_end\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\vpreviousEnd\x12\x1c\n" +
@@ -908,7 +948,8 @@ const file_record_snapshot_proto_rawDesc = "" +
 	"\x0fchanged_unix_ms\x18\xcd\b \x01(\x03R\rchangedUnixMs\x12+\n" +
 	"\x11requested_unix_ms\x18\xce\b \x01(\x03R\x0frequestedUnixMs\x121\n" +
 	"\x04lost\x18\xcf\b \x03(\v2\x1c.ashlar.record.v1.VersionGapR\x04lost\x12E\n" +
-	"\x0flost_if_refuted\x18\xd0\b \x03(\v2\x1c.ashlar.record.v1.VersionGapR\rlostIfRefuted\"\x95\x02\n" +
+	"\x0flost_if_refuted\x18\xd0\b \x03(\v2\x1c.ashlar.record.v1.VersionGapR\rlostIfRefuted\x12&\n" +
+	"\x0epaused_trashes\x18\xaa\v \x01(\rR\rpausedTrashes\"\x95\x02\n" +
 	"\fVersionsPast\x12!\n" +
 	"\ffirst_second\x18\x01 \x01(\x03R\vfirstSecond\x12#\n" +
 	"\rlatest_second\x18\x02 \x01(\x03R\flatestSecond\x120\n" +
@@ -982,21 +1023,23 @@ var file_record_snapshot_proto_depIdxs = []int32{
 	8,  // 7: ashlar.record.v1.Timeline.horizon:type_name -> ashlar.record.v1.Moment
 	12, // 8: ashlar.record.v1.Timeline.versions_horizon:type_name -> ashlar.v1.Version
 	10, // 9: ashlar.record.v1.Timeline.versions:type_name -> ashlar.record.v1.VersionsPast
-	12, // 10: ashlar.record.v1.Moment.version:type_name -> ashlar.v1.Version
-	8,  // 11: ashlar.record.v1.Past.since:type_name -> ashlar.record.v1.Moment
-	12, // 12: ashlar.record.v1.Past.previous_end:type_name -> ashlar.v1.Version
-	12, // 13: ashlar.record.v1.Past.versions_since:type_name -> ashlar.v1.Version
-	11, // 14: ashlar.record.v1.Past.lost:type_name -> ashlar.record.v1.VersionGap
-	11, // 15: ashlar.record.v1.Past.lost_if_refuted:type_name -> ashlar.record.v1.VersionGap
-	11, // 16: ashlar.record.v1.VersionsPast.gaps:type_name -> ashlar.record.v1.VersionGap
-	14, // 17: ashlar.record.v1.VersionsPast.purges:type_name -> ashlar.record.v1.Change
-	14, // 18: ashlar.record.v1.VersionsPast.lost_deletes:type_name -> ashlar.record.v1.Change
-	0,  // 19: ashlar.record.v1.VersionGap.cause:type_name -> ashlar.record.v1.VersionGap.Cause
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	12, // 10: ashlar.record.v1.Timeline.paused_at:type_name -> ashlar.v1.Version
+	8,  // 11: ashlar.record.v1.Timeline.paused_horizon:type_name -> ashlar.record.v1.Moment
+	12, // 12: ashlar.record.v1.Moment.version:type_name -> ashlar.v1.Version
+	8,  // 13: ashlar.record.v1.Past.since:type_name -> ashlar.record.v1.Moment
+	12, // 14: ashlar.record.v1.Past.previous_end:type_name -> ashlar.v1.Version
+	12, // 15: ashlar.record.v1.Past.versions_since:type_name -> ashlar.v1.Version
+	11, // 16: ashlar.record.v1.Past.lost:type_name -> ashlar.record.v1.VersionGap
+	11, // 17: ashlar.record.v1.Past.lost_if_refuted:type_name -> ashlar.record.v1.VersionGap
+	11, // 18: ashlar.record.v1.VersionsPast.gaps:type_name -> ashlar.record.v1.VersionGap
+	14, // 19: ashlar.record.v1.VersionsPast.purges:type_name -> ashlar.record.v1.Change
+	14, // 20: ashlar.record.v1.VersionsPast.lost_deletes:type_name -> ashlar.record.v1.Change
+	0,  // 21: ashlar.record.v1.VersionGap.cause:type_name -> ashlar.record.v1.VersionGap.Cause
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_record_snapshot_proto_init() }

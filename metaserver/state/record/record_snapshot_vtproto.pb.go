@@ -324,6 +324,18 @@ func (m *Span) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.OfAttributes {
+		i--
+		if m.OfAttributes {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x5a
+		i--
+		dAtA[i] = 0xd0
+	}
 	if m.Pin != nil {
 		if vtmsg, ok := interface{}(m.Pin).(interface {
 			MarshalToSizedBufferVT([]byte) (int, error)
@@ -430,6 +442,42 @@ func (m *Timeline) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.PausedHorizon != nil {
+		size, err := m.PausedHorizon.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x5a
+		i--
+		dAtA[i] = 0xda
+	}
+	if m.PausedAt != nil {
+		if vtmsg, ok := interface{}(m.PausedAt).(interface {
+			MarshalToSizedBufferVT([]byte) (int, error)
+		}); ok {
+			size, err := vtmsg.MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		} else {
+			encoded, err := proto.Marshal(m.PausedAt)
+			if err != nil {
+				return 0, err
+			}
+			i -= len(encoded)
+			copy(dAtA[i:], encoded)
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(encoded)))
+		}
+		i--
+		dAtA[i] = 0x5a
+		i--
+		dAtA[i] = 0xd2
 	}
 	if m.Versions != nil {
 		size, err := m.Versions.MarshalToSizedBufferVT(dAtA[:i])
@@ -574,6 +622,13 @@ func (m *Past) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.PausedTrashes != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.PausedTrashes))
+		i--
+		dAtA[i] = 0x5a
+		i--
+		dAtA[i] = 0xd0
 	}
 	if len(m.LostIfRefuted) > 0 {
 		for iNdEx := len(m.LostIfRefuted) - 1; iNdEx >= 0; iNdEx-- {
@@ -982,6 +1037,9 @@ func (m *Span) SizeVT() (n int) {
 		}
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.OfAttributes {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1011,6 +1069,20 @@ func (m *Timeline) SizeVT() (n int) {
 	}
 	if m.Versions != nil {
 		l = m.Versions.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.PausedAt != nil {
+		if size, ok := interface{}(m.PausedAt).(interface {
+			SizeVT() int
+		}); ok {
+			l = size.SizeVT()
+		} else {
+			l = proto.Size(m.PausedAt)
+		}
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.PausedHorizon != nil {
+		l = m.PausedHorizon.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
@@ -1103,6 +1175,9 @@ func (m *Past) SizeVT() (n int) {
 			l = e.SizeVT()
 			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.PausedTrashes != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.PausedTrashes))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2003,6 +2078,26 @@ func (m *Span) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				}
 			}
 			iNdEx = postIndex
+		case 1450:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OfAttributes", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.OfAttributes = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -2194,6 +2289,86 @@ func (m *Timeline) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				m.Versions = &VersionsPast{}
 			}
 			if err := m.Versions.unmarshalVTDepth(dAtA[iNdEx:postIndex], dEpTh); err != nil {
+				return err
+			}
+			iNdEx = postIndex
+		case 1450:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field PausedAt", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if m.PausedAt == nil {
+				m.PausedAt = &pb.Version{}
+			}
+			if unmarshal, ok := interface{}(m.PausedAt).(interface {
+				UnmarshalVT([]byte) error
+			}); ok {
+				if err := unmarshal.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				if err := proto.Unmarshal(dAtA[iNdEx:postIndex], m.PausedAt); err != nil {
+					return err
+				}
+			}
+			iNdEx = postIndex
+		case 1451:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field PausedHorizon", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if m.PausedHorizon == nil {
+				m.PausedHorizon = &Moment{}
+			}
+			if err := m.PausedHorizon.unmarshalVTDepth(dAtA[iNdEx:postIndex], dEpTh); err != nil {
 				return err
 			}
 			iNdEx = postIndex
@@ -2741,6 +2916,25 @@ func (m *Past) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 1450:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field PausedTrashes", wireType)
+			}
+			m.PausedTrashes = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.PausedTrashes |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

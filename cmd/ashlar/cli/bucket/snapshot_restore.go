@@ -127,7 +127,10 @@ func previewRestore(ctx context.Context, a *app.App, c *client.Client, plan *que
 		noteRecentWrites(a, plan.Recent)
 		a.Screen.Printf("dry run, nothing was changed; the result would be: %s\n", plan.Describe().Summary())
 	}
-	return explainRefusal(a, plan.Refusal)
+	if err := explainRefusal(a, plan.Refusal); err != nil || plan.Damaged == 0 {
+		return err
+	}
+	return &app.Partial{Reason: "the old tags and ACLs of " + text.Count(plan.Damaged, "object") + " are not kept"}
 }
 
 // listSteps runs a plan to its end, and prints its steps and its warnings.

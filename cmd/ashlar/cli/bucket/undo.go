@@ -34,9 +34,10 @@ func UndoCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "undo BUCKET[/FOLDER] --who SENDER --since TIME",
 		Short: "Take back what one key, user or role has changed, and keep the work of others",
-		Long: "undo takes back the uploads, overwrites and deletes of a sender since TIME. Each name ends as anybody\n" +
-			"else last left it, or as it was at TIME. The bucket needs versioning or a trash. Revoke a stolen key first.\n\n" +
-			"A name that somebody else has changed after the sender stays as it is, and is listed. If something\n" +
+		Long: "undo takes back the uploads, overwrites, deletes, tags and ACLs of a sender since TIME. Each name ends as\n" +
+			"anybody else last left it, or as it was at TIME. The bucket needs versioning or a trash. Revoke a stolen\n" +
+			"key first.\n\n" +
+			"A name that somebody else has written or deleted after the sender stays, and is listed. If something\n" +
 			"cannot be brought back, it is listed too, and the exit code is 10.\n\n" +
 			"undo copies no content, and others can go on writing. First it takes a snapshot; restore that one to\n" +
 			"take the undo back. You can repeat it, also with an earlier time or another sender. The cluster does\n" +
@@ -94,7 +95,7 @@ func (u *undoRun) run(ctx context.Context) error {
 	if u.dryRun && plan.Refusal != nil {
 		return explainRefusal(u.app, plan.Refusal)
 	}
-	if left := out.Failed + out.Kept + out.Lost + out.Retagged; left > 0 {
+	if left := out.Failed + out.Kept + out.Lost + out.Retagged + out.Moved + plan.Damaged; left > 0 {
 		return &app.Partial{Reason: "the changes of " + text.Count(left, "name") + " cannot be taken back in full"}
 	}
 	if out.PurgedForGood {

@@ -104,7 +104,7 @@ func (j *Job) Undo(ctx context.Context, m query.Moment, plan *query.RestorePlan,
 		return err
 	}
 	done := job.Copy
-	if now := done.Undo; now.Stayed != out.Stayed || now.Lost != out.Lost || now.Retagged != out.Retagged {
+	if now := done.Undo; now.Stayed != out.Stayed || now.Lost != out.Lost || now.Retagged != out.Retagged || now.Moved != out.Moved {
 		j.App.Screen.Notef("ashlar: names have changed since they were listed; the same command with --dry-run lists them again")
 	}
 	out.UndoJob, out.LeftOut = *done.Undo, done.LeftOut

@@ -46,7 +46,7 @@ func Copy(ctx context.Context, cfg Config, from, to location.Object) (Summary, e
 	}
 	err = runWorkers(ctx, m, func(emit func(pair) error) error {
 		return m.pairObjects(ctx, from, to, m.noteExtra(), func(p pair) error {
-			if m.isCopied(p) {
+			if m.isCopied(p) && !p.source.MayHaveTags {
 				m.skipped.Add(1)
 				return nil
 			}
@@ -105,6 +105,17 @@ func (m *mover) isCopied(p pair) bool {
 	return !m.Checksum && m.At.IsZero() && a.Version.Less(b.Version)
 }
 
+// hasCopiedTags reports whether the target has the tags of the source, which listings lack. A source without tags asks for
+// none, as in the job that copies a prefix. After an error it is false, so that the copy reports the cause.
+func (m *mover) hasCopiedTags(ctx context.Context, p pair) bool {
+	source, err := m.Client.Stat(ctx, p.source.Bucket, p.source.Name, client.At(m.At))
+	if err != nil || len(source.Tags) == 0 {
+		return err == nil
+	}
+	target, err := m.Client.Stat(ctx, p.have.Bucket, p.have.Name)
+	return err == nil && maps.Equal(source.Tags, target.Tags)
+}
+
 func withoutContentKeys(metadata map[string]string) map[string]string {
 	out := maps.Clone(metadata)
 	maps.DeleteFunc(out, func(key, _ string) bool { return protocol.IsContentKey(key) })
@@ -112,6 +123,13 @@ func withoutContentKeys(metadata map[string]string) map[string]string {
 }
 
 func (m *mover) copyObject(ctx context.Context, p pair, to location.Object) error {
+	if m.isCopied(p) {
+		if m.hasCopiedTags(ctx, p) {
+			m.skipped.Add(1)
+			return nil
+		}
+		m.Progress.AddTotal(p.source.Size)
+	}
 	name := to.Below() + p.name
 	from := client.Source{Bucket: p.source.Bucket, Name: p.source.Name, At: m.At}
 	var leftOut []*carry.VersionProperty

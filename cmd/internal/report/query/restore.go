@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/internal/backup/pointintime"
 	"github.com/ashlar/ashlar/internal/cluster/pbversion"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -66,15 +67,18 @@ const (
 type Step struct {
 	Action Action
 	Object client.Object
-	// Reason says what an undo does not take back, or is "".
+	// Reason says what the job does not take back, or is "".
 	Reason string
 }
 
 func stepFromWire(s *pb.RestoreStep) Step {
 	step := Step{actions[s.Action], client.Object{Name: s.Name, Size: int64(s.Size), Modified: time.UnixMilli(s.ModifiedUnixMs)}, reasons[s.Reason]}
+	if s.Reason == pb.RestoreStep_MOVED_HERE {
+		step.Reason = "an object was moved here from " + text.SafeName(s.MovedFrom) + "; undo the changes there, and repeat this undo"
+	}
 	if s.Reason == pb.RestoreStep_VERSION_GONE {
 		step.Action = Lost
-	} else if step.Action == Unchanged && step.Reason != "" {
+	} else if step.Action == Unchanged && step.Reason != "" && s.Reason != pb.RestoreStep_DROPS_ATTRIBUTES {
 		step.Action = Stays
 	}
 	return step
@@ -99,6 +103,9 @@ type RestorePlan struct {
 	LeftOut                             client.LeftOut
 	Recent                              RecentWrites
 	Undo                                client.UndoJob
+	// Damaged counts the names that stay damaged and that Undo does not count: those whose old tags and ACL a restore lacks,
+	// and, until an upgrade is finalized, those that keep the senders' content because of somebody else's tag.
+	Damaged uint64
 	// Warnings and Refusal are set once the plan is complete. Refusal is why the restore would not start.
 	Warnings []string
 	Refusal  error
@@ -172,8 +179,12 @@ func (p *RestorePlan) comparePage(ctx context.Context, c *client.Client, onChang
 		return err
 	}
 	p.addUndone(client.UndoJobFromWire(page.Undo))
+	isRestore := len(p.Who) == 0
 	for _, s := range page.Steps {
 		step := stepFromWire(s)
+		if s.Reason == pb.RestoreStep_TAGGED_BY_OTHER || isRestore && s.Reason == pb.RestoreStep_ATTRIBUTES {
+			p.Damaged++
+		}
 		p.Recent.Add(step.Action, &step.Object)
 		switch {
 		case step.Action == Unchanged:

@@ -22,7 +22,8 @@ var reasons = map[pb.RestoreStep_Reason]string{
 	pb.RestoreStep_CHANGED_BY_OTHER: "somebody else has changed it since",
 	pb.RestoreStep_TAGGED_BY_OTHER:  "somebody else has changed its tags or ACL since",
 	pb.RestoreStep_VERSION_GONE:     "the version to bring back was deleted, or has expired",
-	pb.RestoreStep_ATTRIBUTES:       "check its tags and ACL, whose old values are not kept",
+	pb.RestoreStep_ATTRIBUTES:       "check its tags and ACL, which cannot be brought back in full",
+	pb.RestoreStep_DROPS_ATTRIBUTES: "somebody else had changed the tags or ACL of the sender's version",
 }
 
 // maxTrashDelay is how long after its creation a bucket may get its trash, for that to count as its beginning.
@@ -78,6 +79,7 @@ func (p *RestorePlan) addUndone(page *client.UndoJob) {
 	page.Stayed += p.Undo.Stayed
 	page.Lost += p.Undo.Lost
 	page.Retagged += p.Undo.Retagged
+	page.Moved += p.Undo.Moved
 	p.Undo = *page
 }
 
