@@ -13,3 +13,6 @@ func CheckSnapshotName(name string) error {
 	}
 	return nil
 }
+
+// AttributeHistoryLevel is the feature level from which old tags and ACLs are kept.
+const AttributeHistoryLevel = 11

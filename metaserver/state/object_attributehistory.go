@@ -18,8 +18,7 @@ import (
 // With versioning, the list lasts as long as its version. Otherwise a history entry (snapshot_span.go) waits until neither
 // the trash nor a snapshot reaches back before the last change, and then the list goes.
 
-// attributeHistoryLevel is the feature level from which old tags and ACLs are kept.
-const attributeHistoryLevel = 11
+const attributeHistoryLevel = protocol.AttributeHistoryLevel
 
 // maxAttributeChanges and maxAttributeHistoryBytes bound the list. A single change may be larger.
 const (

@@ -210,9 +210,13 @@ func (w *writer) copyBucket(ctx context.Context, name string, mayRetry bool) err
 		return bucketError{fmt.Errorf("cannot take a snapshot: %w", err)}
 	}
 	from := &source{client: w.Client, bucket: name, snapshot: snapshot, before: before, mayRetry: mayRetry}
+	from.freezesAttributes = from.hasSnapshot() && w.keepsOldAttributes
 	settings, clusterEncrypts, err := from.readSettings(ctx)
 	if err != nil {
 		return bucketError{err}
+	}
+	if from.settingsChanged && mayRetry { // Nothing has been read yet, so this is cheap for a bucket of any size.
+		return errSourceChanged
 	}
 	if err := w.checkClearText(clusterEncrypts); err != nil {
 		return err

@@ -2,6 +2,7 @@ package export
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -23,7 +24,7 @@ func TestChangesBeforeTheListing(t *testing.T) {
 		t.Helper()
 		snapshots := 0
 		var wantProblems int64
-		if wantNotice != "" {
+		if strings.Contains(wantNotice, "less protected") {
 			wantProblems = 1
 		}
 		w.expectProblems(&faulty{afterSnapshot: func() {
@@ -53,11 +54,24 @@ func TestChangesBeforeTheListing(t *testing.T) {
 	run(1, 1, "", put)
 	w.equal("unchecked with a feed", false, last.AttributesUnchecked)
 	run(1, 2, "", func() { check(w.c.SetLock(w.Context(), "versioned", "a", client.Lock{LegalHold: true}.ToChange())) })
-	tag := 0
-	run(maxSnapshotAttempts, maxSnapshotAttempts, "1 later change", func() {
-		tag++
-		check(w.c.SetAttributes(w.Context(), "versioned", "a", client.AttributeChange{Tags: client.Tags{"k": fmt.Sprint(tag)}}))
-	})
+
+	// The snapshot has the tags of a current object, and not those of a noncurrent version.
+	tags := 0
+	tag := func(opts ...client.Option) {
+		tags++
+		check(w.c.SetAttributes(w.Context(), "versioned", "a", client.AttributeChange{Tags: client.Tags{"k": fmt.Sprint(tags)}}, opts...))
+	}
+	before := w.live()
+	run(1, 1, "", func() { tag() })
+	w.equal("the tags of the snapshot", before, w.exported(w.open(), w.open().manifest.Runs.last()))
+	run(maxSnapshotAttempts, maxSnapshotAttempts, "1 later change", func() { tag(client.WithVersionID(ids[0])) })
+
+	// A new legal hold only warns, and one that was lifted fails the run.
+	hold := func(isOn bool) func() {
+		return func() { check(w.c.SetLock(w.Context(), "versioned", "a", client.LockChange{LegalHold: &isOn})) }
+	}
+	run(maxSnapshotAttempts, maxSnapshotAttempts, "1 later change", hold(true))
+	run(maxSnapshotAttempts, maxSnapshotAttempts, "less protected", hold(false))
 }
 
 func TestSettingsChangeAfterTheSnapshot(t *testing.T) {
@@ -70,5 +84,5 @@ func TestSettingsChangeAfterTheSnapshot(t *testing.T) {
 	check(err)
 	changes, _, err := from.findChanges(w.Context())
 	check(err)
-	w.equal("changes", []string{"the bucket's settings are newer than its objects"}, changes)
+	w.equal("changes", []laterChange{{"the bucket's settings are newer than its objects", true}}, changes)
 }

@@ -32,6 +32,8 @@ type source struct {
 	bucket    string
 	snapshot  client.Snapshot
 	versioned bool
+	// freezesAttributes means that the snapshot has the tags and ACLs of its time.
+	freezesAttributes bool
 	// mayRetry lets checkConsistency ask for another snapshot.
 	mayRetry bool
 	// before was read just before the snapshot. listedBefore counts the listed versions that had been written by then.
@@ -168,6 +170,13 @@ func (s *source) describe(ctx context.Context, e *Entry) (purged bool, err error
 	o, purged, err := s.stat(ctx, *e)
 	if purged || err != nil {
 		return purged, err
+	}
+	if s.freezesAttributes && s.versioned && e.Latest { // Only the live version has its lock.
+		past, err := s.client.Stat(ctx, s.bucket, e.Name, client.At(s.snapshot.At))
+		if err != nil {
+			return false, err
+		}
+		o.Tags, o.ACL, o.TagsHidden, o.ACLHidden = past.Tags, past.ACL, past.TagsHidden, past.ACLHidden
 	}
 	if o.TagsHidden || o.LockHidden || o.ACLHidden {
 		return false, protocol.Errorf(protocol.Unauthorized, "this key may not read the tags, the lock or the ACL; export with an operator's login")

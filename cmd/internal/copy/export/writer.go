@@ -82,6 +82,8 @@ type writer struct {
 	lastRunDamaged bool
 	// compareAll means that the cluster was restored since the last run.
 	compareAll bool
+	// keepsOldAttributes means that the cluster's snapshots preserve tags and ACLs.
+	keepsOldAttributes bool
 	// keep is the retention period that this run applies.
 	keep time.Duration
 	// uncommitted has the final progress of the buckets that were copied since the last checkpoint.
@@ -188,6 +190,7 @@ func newWriter(ctx context.Context, cfg Config) (*writer, *pb.ClusterStatus, err
 	status, err := cfg.Client.Status(ctx)
 	return &writer{
 		Config: cfg, buckets: map[string]Bucket{}, catalogs: map[string]catalog{}, updated: map[string]bool{},
+		keepsOldAttributes: status.GetFeatureLevel() >= protocol.AttributeHistoryLevel,
 	}, status, err
 }
 

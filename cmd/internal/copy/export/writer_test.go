@@ -122,7 +122,7 @@ func TestChangesAfterTheSnapshot(t *testing.T) {
 			change()
 		}
 		return nil
-	}}, 1)
+	}}, 0)
 	w.states[1] = want
 	w.checkRuns()
 	w.expectNotice("snapshots are not exported")
