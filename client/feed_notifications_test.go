@@ -135,6 +135,19 @@ func testWebhooks(t *testing.T, w *world) {
 		must(w.c.Delete(ctx, w.bucket, name))
 	}
 	_, err = w.c.DeleteBucket(ctx, w.bucket)
+	must(err)
+
+	// A receiver that is down keeps the bucket, until the step that the refusal names.
+	w.createWith(client.BucketChange{})
+	must(w.c.SetNotifications(ctx, w.bucket, rules))
+	w.put(w.bucket, "new/bad", nil)
+	must(w.c.Delete(ctx, w.bucket, "new/bad"))
+	_, err = w.c.DeleteBucket(ctx, w.bucket)
+	if !errors.Is(err, client.ErrConflict) || !strings.Contains(err.Error(), "`ashlar webhook unsubscribe hook "+w.bucket+"`") {
+		t.Errorf("deleting a bucket whose events are refused: %v", err)
+	}
+	must(w.c.SetNotifications(ctx, w.bucket, nil))
+	_, err = w.c.DeleteBucket(ctx, w.bucket)
 	must(cmp.Or(err, operator.RemoveWebhook(ctx, "hook")))
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -195,10 +196,17 @@ func (a *applier) guardUndelivered(bucket string) error {
 		return nil
 	}
 	if lagging := a.listLagging(bucket); len(lagging) > 0 {
-		return protocol.Errorf(protocol.Busy, "events of bucket %s still wait for the webhook %s; delete the bucket when `ashlar webhook list` shows no lag, "+
-			"or discard them with `ashlar webhook skip %[2]s %[1]s --all`", bucket, lagging[0].Webhook)
+		return protocol.Errorf(protocol.Busy, "%s: those of bucket %s wait for the webhook %s; try again later, "+
+			"or discard them with `ashlar webhook unsubscribe %[3]s %[2]s`", eventsRemain, bucket, lagging[0].Webhook)
 	}
 	return nil
+}
+
+const eventsRemain = "a bucket is deleted only after its events are delivered"
+
+// WaitsForEvents reports whether the deletion of a bucket was refused only because of its undelivered events.
+func WaitsForEvents(err error) bool {
+	return err != nil && strings.HasPrefix(protocol.AsError(err).Detail, eventsRemain)
 }
 
 // describeDropped describes, for the audit log, the undelivered events of the bucket's webhooks that are not in kept.

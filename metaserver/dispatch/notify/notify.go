@@ -99,6 +99,16 @@ func (n *Notifier) AddFailures(webhooks []*pb.WebhookInfo) {
 	}
 }
 
+// FindFailing returns a webhook whose last request for the bucket has failed, or "".
+func (n *Notifier) FindFailing(bucket string) string {
+	for key := range n.failing.Range {
+		if r := key.(route); r.bucket == bucket {
+			return r.webhook
+		}
+	}
+	return ""
+}
+
 // Run sends events until ctx ends.
 func (n *Notifier) Run(ctx context.Context) {
 	l := &leadership{Notifier: n, lanes: map[route]*lane{}, receivers: map[string]*receiver{}}
