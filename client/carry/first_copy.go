@@ -59,15 +59,29 @@ func (f FirstCopy) BeginIn(ctx context.Context, c *client.Client, bucket string)
 	return setBucket(ctx, c, bucket, change)
 }
 
-// End lets clients take the bucket for complete, and reports whether it has changed that. It leaves another copy unfinished.
-func (f FirstCopy) End(ctx context.Context, c *client.Client, bucket string) (hasEnded bool, err error) {
+// IsUnfinished reports whether the copy has begun in the bucket, and has not ended.
+func (f FirstCopy) IsUnfinished(ctx context.Context, c *client.Client, bucket string) (bool, error) {
 	b, err := c.Bucket(ctx, bucket, client.WithSettings(kindFirstCopy))
 	begun, _ := b.Setting(kindFirstCopy)
-	if err != nil || !strings.HasPrefix(string(begun.Value), string(f)) {
+	return err == nil && strings.HasPrefix(string(begun.Value), string(f)), err
+}
+
+// End lets clients take the bucket for complete, and reports whether it has changed that. It leaves another copy unfinished.
+func (f FirstCopy) End(ctx context.Context, c *client.Client, bucket string) (hasEnded bool, err error) {
+	if isUnfinished, err := f.IsUnfinished(ctx, c, bucket); !isUnfinished {
 		return false, err
 	}
 	err = setBucket(ctx, c, bucket, client.BucketChange{Settings: &client.Settings{{Kind: kindFirstCopy, Remove: true}}})
 	return err == nil, err
+}
+
+// EndUnless is End for a run that has been through all names. If it lacks objects, the copy stays unfinished, and that is reported.
+func (f FirstCopy) EndUnless(ctx context.Context, c *client.Client, bucket string, lacksObjects bool) (isUnfinished bool, err error) {
+	if lacksObjects {
+		return f.IsUnfinished(ctx, c, bucket)
+	}
+	_, err = f.End(ctx, c, bucket)
+	return false, err
 }
 
 func setBucket(ctx context.Context, c *client.Client, bucket string, change client.BucketChange) error {

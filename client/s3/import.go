@@ -50,7 +50,7 @@ type Import struct {
 	// Overwrite replaces objects and settings that were written in this cluster, and brings back what was deleted here.
 	Overwrite bool
 	// SkipFailed imports an object's newer versions even if an older one has failed. The failed version cannot be added
-	// later.
+	// later. It also ends a first copy that lacks objects.
 	SkipFailed bool
 	// AllowUnencrypted imports what the source encrypts at rest, although this cluster does not require encryption.
 	AllowUnencrypted bool
@@ -134,6 +134,8 @@ type ImportProgress struct {
 	Deleted int64 `json:"deleted"`
 	// Problems counts the calls of Import.Problem that are no warnings.
 	Problems int64 `json:"problems"`
+	// Unfinished means that the bucket's first copy has left objects out, so clients still cannot list it.
+	Unfinished bool `json:"unfinished,omitempty"`
 	// PresentBytes is the size of the versions in Present. ReadBytes counts what was read in order to copy it, and also
 	// grows during a large object.
 	PresentBytes int64 `json:"-"`
@@ -290,6 +292,8 @@ type bucketImport struct {
 	keepsAges bool
 	// firstCopy is shared by the places that go into the same bucket.
 	firstCopy *firstCopy
+	// mayBeFirst means that the bucket has had neither objects of its own, nor an import that brought everything.
+	mayBeFirst bool
 	// census is nil if the run takes none.
 	census *censusTaker
 	// previewed has the settings that a dry run would have stored so far.
@@ -334,6 +338,9 @@ func (b *bucketImport) run(ctx context.Context) error {
 		return b.bringSettings(ctx, settings, true)
 	}
 	if err := b.checkDeny(ctx); err != nil {
+		return err
+	}
+	if err := b.beginFirstCopy(ctx); err != nil {
 		return err
 	}
 	if err := b.bringObjects(ctx); err != nil {

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
@@ -64,6 +63,8 @@ func (b *bucketImport) begin(ctx context.Context) error {
 	if err := b.recall(ctx); err != nil {
 		return err
 	}
+	hasImportedAll := !b.cursor.IsZero() && b.earlier.Ended && b.earlier.Problems == 0
+	b.mayBeFirst = !hasImportedAll && !b.memory.Shared
 	if err := b.prepare(ctx, row); err != nil || !b.writes() {
 		// Do not overwrite the record of an unfinished import.
 		b.recorded = err == nil && !b.DryRun && !b.cursor.IsZero() && b.earlier.Ended
@@ -200,52 +201,12 @@ func (b *bucketImport) prepare(ctx context.Context, row client.Bucket) error {
 			return fmt.Errorf("adopting the bucket: %w", err)
 		}
 	}
-	if isUnused := b.cursor.IsZero() && !b.memory.Shared; isUnused && b.fillsBucket() {
-		if err := b.firstCopy.BeginIn(ctx, b.Client, b.place.Into); err != nil {
-			return err
-		}
-	}
 	if !differs {
 		return nil
 	}
 	_, err := outage.Idempotent(ctx, b.Client, func() (client.Bucket, error) {
 		return b.Client.SetBucket(ctx, b.place.Into, change)
 	})
-	return err
-}
-
-// firstCopy is the import of all places of a run that go into one bucket.
-type firstCopy struct {
-	carry.FirstCopy
-	// placesLeft counts those that the run has not been through.
-	placesLeft int
-}
-
-func planFirstCopies(places []ImportPlace) map[string]*firstCopy {
-	sources, prefixes := map[string][]string{}, map[string][]string{}
-	for _, p := range places {
-		into := cmp.Or(p.Into, p.Bucket)
-		sources[into] = append(sources[into], p.Bucket)
-		prefixes[into] = append(prefixes[into], p.Prefix)
-	}
-	copies := map[string]*firstCopy{}
-	for into, buckets := range sources {
-		distinct := slices.Compact(slices.Sorted(slices.Values(buckets)))
-		copies[into] = &firstCopy{carry.FirstImport(strings.Join(distinct, " "), prefixes[into]), len(buckets)}
-	}
-	return copies
-}
-
-// fillsBucket is false for a move, whose bucket is never incomplete: clients read what has not arrived from MinIO's files.
-func (b *bucketImport) fillsBucket() bool { return b.writes() && b.Move == nil && !b.OnlySettings }
-
-// endFirstCopy follows a run that has been through all names of its place.
-func (b *bucketImport) endFirstCopy(ctx context.Context) error {
-	b.firstCopy.placesLeft--
-	if b.firstCopy.placesLeft > 0 || !b.fillsBucket() {
-		return nil
-	}
-	_, err := b.firstCopy.End(ctx, b.Client, b.place.Into)
 	return err
 }
 

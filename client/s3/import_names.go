@@ -333,6 +333,7 @@ func (b *bucketImport) bringObjects(ctx context.Context) error {
 // bringListedName imports a name as the two listings have shown it.
 func (b *bucketImport) bringListedName(ctx context.Context, theirs []remote.Version, ours []ownVersion) error {
 	if len(theirs) > 0 && theirs[0].Err != nil {
+		b.noteMissingObject()
 		return b.check(ctx, theirs[0], theirs[0].Err)
 	}
 	if len(theirs)+len(ours) == 0 {
@@ -381,6 +382,9 @@ func (b *bucketImport) check(ctx context.Context, v remote.Version, err error) e
 // affect other objects too.
 func (b *bucketImport) bringName(ctx context.Context, p *namePlan) error {
 	err := b.changeVersions(ctx, p)
+	if hasFailed := err != nil || p.hasFailed; hasFailed && len(p.missing) > 0 {
+		b.noteMissingObject()
+	}
 	if err != nil && endsImport(ctx, err) {
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxLastSettling)
 		defer cancel()

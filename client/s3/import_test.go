@@ -49,7 +49,7 @@ func TestImport(t *testing.T) {
 		"RefusedPrefix": with(testImportRefusedPrefix), "DryRun": with(testImportDryRun), "HeaderBytes": with(testImportHeaderBytes),
 		"Killed": with(testImportKilled), "Unfinished": with(testImportOfUnfinishedImport),
 		"Repeated": with(testImportRepeated), "Current": with(testImportCurrent), "CurrentMutant": with(testImportCurrentMutant),
-		"EventHolds": with(testImportEventHolds), "UnknownElements": with(testImportUnknownElements),
+		"EventHolds": with(testImportEventHolds), "UnknownElements": with(testImportUnknownElements), "Empty": with(testImportIntoEmptyBucket),
 	})
 }
 

@@ -134,10 +134,11 @@ func (g *Gateway) sweepPartTables(ctx context.Context) error {
 			return errors.Join(err, sweeps.Wait())
 		}
 		sweeps.Go(func() error {
-			if err := g.sweepPartTable(ctx, e.Object); !errors.Is(err, client.ErrUnauthorized) {
-				return err
+			err := g.sweepPartTable(ctx, e.Object)
+			if errors.Is(err, client.ErrUnauthorized) || errors.Is(err, client.ErrIncomplete) { // The table's object may still arrive.
+				return nil
 			}
-			return nil
+			return err
 		})
 	}
 	return sweeps.Wait()

@@ -56,7 +56,7 @@ func ImportCommand(a *app.App) *cobra.Command {
 			"--from-env, the key is in AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN.\n\n" +
 			"A bucket records where it was imported from, and what was left out. `ashlar import --forget BUCKET` clears\n" +
 			"that record and the warnings of `ashlar doctor`. It deletes no object. A new bucket cannot be listed until\n" +
-			"its first import has ended, or --forget has given that up.\n\n" +
+			"its first import has brought all objects, or --ignore-failed or --forget has given up the rest.\n\n" +
 			"EXPORT is the folder, or the URL with a bucket, that `ashlar export` has written. import then restores\n" +
 			"owners, ACLs and all settings too. A new bucket admits only operators until it is complete. In a bucket\n" +
 			"that is in use, import replaces and hides nothing without --overwrite.\n\n" +
@@ -128,7 +128,7 @@ func ImportCommand(a *app.App) *cobra.Command {
 	flags.BoolVar(&m.Quick, "quick", false, "do not look for changed tags and locks of versions that are here already")
 	flags.BoolVar(&m.Delete, "delete", false, "delete imported versions that are gone at the source, and lift legal holds that are lifted there")
 	flags.BoolVar(&m.Overwrite, "overwrite", false, "also replace objects, settings and identities that were written in this cluster, and bring back deleted objects")
-	flags.BoolVar(&m.SkipFailed, "ignore-failed", false, "copy newer versions although an older one has failed; it cannot be added later")
+	flags.BoolVar(&m.SkipFailed, "ignore-failed", false, "go on without versions that fail; one that has a newer version cannot be added later")
 	flags.BoolVar(&m.AllowUnencrypted, "allow-unencrypted", false, "import what the source encrypts at rest, although this cluster does not require encryption")
 	flags.StringVar(&f.identities, "identities", "", "import users and policies from this `file` or folder, the export of a MinIO; - is standard input")
 	flags.BoolVar(&f.acceptWiderAccess, "accept-wider-access", false, "accept rights that may allow more here than at the source")
@@ -258,6 +258,10 @@ func printImported(a *app.App, m s3.Import, p s3.ImportProgress) {
 		line += "; " + text.Count(uint64(p.Problems), "problem")
 	}
 	_ = a.Screen.PrintLine(out, "%s: %s", text.SafeName(p.Bucket), line)
+	if p.Unfinished {
+		a.Screen.Notef("bucket %s lacks objects, so clients cannot list it yet; remove the cause and repeat the command, "+
+			"or add --ignore-failed to use the bucket without them", p.Bucket)
+	}
 }
 
 // countIfAny returns one more item of a summary, or "" for 0.

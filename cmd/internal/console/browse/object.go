@@ -117,7 +117,7 @@ func readObject(r *web.Request) (v objectView, err error) {
 		return v, missing
 	}
 	if v.Current = o.Version; v.VersionID != "" || v.At != "" {
-		current, err := r.Client.Stat(r.Context(), v.Bucket, v.Name)
+		current, err := r.Client.Stat(r.Context(), v.Bucket, v.Name, client.AcceptIncomplete())
 		if v.Current = current.Version; err != nil && !errors.Is(err, client.ErrNotFound) && !isRefusal(err) {
 			return v, err
 		}

@@ -22,7 +22,7 @@ func storeOnce(
 		o, err = store()
 		return err
 	}, func() (bool, error) {
-		found, err := c.Stat(ctx, bucket, name)
+		found, err := c.Stat(ctx, bucket, name, client.AcceptIncomplete())
 		switch {
 		case errors.Is(err, client.ErrNotFound):
 			return false, nil

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/carry"
@@ -34,6 +35,8 @@ type bucket struct {
 	// isClosed means that only operators have access. wasEmpty means that the bucket had no versions at the start.
 	isClosed, wasEmpty bool
 	record             record
+	// lacksObjects is set by lose.
+	lacksObjects atomic.Bool
 
 	mu           sync.Mutex
 	progress     s3.ImportProgress
@@ -53,9 +56,11 @@ func (b *bucket) run(ctx context.Context) error {
 		return protocol.Errorf(protocol.Conflict, "the bucket is incomplete, so only operators have access; "+
 			"repeat the command with intact files, or with --ignore-failed to go on without these versions")
 	}
-	if _, err := b.firstCopy().End(ctx, b.Client, b.name); err != nil {
+	isUnfinished, err := b.firstCopy().EndUnless(ctx, b.Client, b.name, b.lacksObjects.Load() && !b.SkipFailed)
+	if err != nil {
 		return err
 	}
+	b.count(func(p *s3.ImportProgress) { p.Unfinished = isUnfinished })
 	if b.isClosed && b.isRenamed() && !b.AcceptWiderAccess {
 		b.warn(export.Entry{}, "only operators have access, because policies about bucket %s do not protect this name; "+
 			"repeat the command with --accept-wider-access to give the bucket its owner and settings", b.exported.Name)
@@ -130,7 +135,8 @@ func (b *bucket) copyVersions(ctx context.Context) error {
 		for e, err := range b.versions(ctx, prefix) {
 			if err != nil && isDamage(err) {
 				isWhole = false
-				if b.fail(export.Entry{}, "a part of the catalog is unreadable: %v", err); b.SkipFailed {
+				b.lose(export.Entry{}, "a part of the catalog is unreadable: %v", err)
+				if b.SkipFailed {
 					continue
 				}
 			} else if err != nil {
@@ -157,7 +163,7 @@ func (b *bucket) copyVersions(ctx context.Context) error {
 		return err
 	}
 	if err := checkCount(b.exported, listed); err != nil {
-		b.fail(export.Entry{}, "%v", err)
+		b.lose(export.Entry{}, "%v", err)
 	}
 	return nil
 }
@@ -181,6 +187,12 @@ func (b *bucket) count(change func(*s3.ImportProgress)) {
 // fail reports a problem with a version, or with the bucket if e is zero.
 func (b *bucket) fail(e export.Entry, format string, args ...any) {
 	b.report(e, false, fmt.Sprintf(format, args...))
+}
+
+// lose is fail for versions that the export cannot deliver, or that the cluster refuses.
+func (b *bucket) lose(e export.Entry, format string, args ...any) {
+	b.lacksObjects.Store(true)
+	b.fail(e, format, args...)
 }
 
 // warn reports a difference that loses no data.

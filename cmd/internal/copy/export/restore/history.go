@@ -107,9 +107,9 @@ func (h *history) noteOutcome(e export.Entry, err error) error {
 		h.fail(e, "a client has changed the object during the import, and that change stays")
 		h.isStopped, h.isOutdated = true, false
 	case e.Latest || h.SkipFailed:
-		h.fail(e, "%v", err)
+		h.lose(e, "%v", err)
 	default:
-		h.fail(e, "%v; the newer versions wait for this one, unless you give --ignore-failed", err)
+		h.lose(e, "%v; the newer versions wait for this one, unless you give --ignore-failed", err)
 		h.isStopped = true
 	}
 	return nil
