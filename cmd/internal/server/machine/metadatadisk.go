@@ -14,7 +14,7 @@ import (
 
 // retireMisplaced removes from the Raft group one metaserver that is on the wrong kind of disk, and reports whether it
 // attempted a removal.
-func (m *Machine) retireMisplaced(ctx context.Context, members []*pb.MetaMember) (bool, error) {
+func (m *Machine) retireMisplaced(ctx context.Context, status *pb.ClusterStatus) (bool, error) {
 	var placed, misplaced []string
 	hasFreeDisk := false
 	m.mu.Lock()
@@ -30,7 +30,7 @@ func (m *Machine) retireMisplaced(ctx context.Context, members []*pb.MetaMember)
 		}
 	}
 	m.mu.Unlock()
-	id := chooseMisplaced(members, placed, misplaced, hasFreeDisk)
+	id := chooseMisplaced(status, placed, misplaced, hasFreeDisk)
 	if id == "" {
 		return false, nil
 	}
@@ -40,12 +40,12 @@ func (m *Machine) retireMisplaced(ctx context.Context, members []*pb.MetaMember)
 }
 
 // chooseMisplaced returns the Raft member to remove next, or "". placed and misplaced are this machine's running
-// members on the right and the wrong kind of disk. All voters must be among them, so that the smaller group has a
-// quorum. With three or more machines, the leader removes the extra members itself.
-func chooseMisplaced(members []*pb.MetaMember, placed, misplaced []string, hasFreeDisk bool) string {
+// members on the right and the wrong kind of disk. All voters but the mirror must be among them, so that the smaller
+// group has a quorum. With three or more machines, the leader removes the extra members itself.
+func chooseMisplaced(status *pb.ClusterStatus, placed, misplaced []string, hasFreeDisk bool) string {
 	var machines, leaving []string
 	isReplaced := false
-	for _, member := range members {
+	for _, member := range status.GetMembers() {
 		machines = namelist.Merge(machines, []string{member.GetMachine()})
 		switch id := member.GetId(); {
 		case !member.GetVoter():
@@ -55,7 +55,7 @@ func chooseMisplaced(members []*pb.MetaMember, placed, misplaced []string, hasFr
 			isReplaced = true
 		case slices.Contains(misplaced, id):
 			leaving = append(leaving, id)
-		default:
+		case id != status.GetMirror().GetMember():
 			return ""
 		}
 	}

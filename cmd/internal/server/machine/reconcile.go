@@ -168,7 +168,7 @@ func (m *Machine) adaptRoles(ctx context.Context, status *pb.ClusterStatus) (sta
 	started, err = m.addMetaserver(ctx, status)
 	if started && err == nil {
 		// Removing a Raft member makes status stale, so skip the other steps in a round that attempts a removal.
-		hasTried, err := m.retireMisplaced(ctx, status.GetMembers())
+		hasTried, err := m.retireMisplaced(ctx, status)
 		if !hasTried {
 			err = errors.Join(m.releaseMetadataDisks(), m.releasePlainDisks(ctx, status), m.retirePredecessor(ctx, status))
 		}
