@@ -63,8 +63,10 @@ func (o otherMachines) serve(role string) bool {
 }
 
 func (m *Machine) noteOtherMachines(status *pb.ClusterStatus) {
-	hasLeader := slices.ContainsFunc(status.GetMembers(), (*pb.MetaMember).GetLeader)
-	if hasLeader {
+	leader := slices.IndexFunc(status.GetMembers(), (*pb.MetaMember).GetLeader)
+	hasLeader := leader >= 0
+	// A follower that has just heard of a leader still shows its own, older version.
+	if hasLeader && status.GetMembers()[leader].GetId() == status.GetAnsweredBy() {
 		m.rejoined.CompareAndSwap(nil, new(pbversion.From(status.GetVersion())))
 	}
 	m.mu.Lock()
