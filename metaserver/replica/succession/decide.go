@@ -50,6 +50,7 @@ const (
 	Partial
 	Short
 	Slow
+	Mirror
 )
 
 // View is what a leader knows at one moment.
@@ -189,10 +190,16 @@ func (l *Leader) findAdvantage(v View, own, next standing) Reason {
 		return None
 	case own.IsShort && !next.IsShort && v.HasQuorumWithSpace:
 		return Short
-	case next.Sync > 0 && own.Sync >= max(SlowSync, slowFactor*next.Sync):
+	case isMuchSlower(own, next):
 		return Slow
+	case own.IsMirror && next.ReachesAll && !isMuchSlower(next, own):
+		return Mirror
 	}
 	return None
+}
+
+func isMuchSlower(a, b standing) bool {
+	return b.Sync > 0 && a.Sync >= max(SlowSync, slowFactor*b.Sync)
 }
 
 // findReasonWithoutSuccessor covers a leader that cannot see who is better, for example because it has no file descriptor
@@ -230,6 +237,8 @@ func compareDefect(a, b bool) int {
 func (l *Leader) findPatience(v View) time.Duration {
 	switch {
 	case l.reason == Partial && l.enforces(waitsForOthers):
+		return partialFor * v.Pace
+	case l.reason == Mirror:
 		return partialFor * v.Pace
 	case l.reason == Slow:
 		return slowFor*v.Pace + syncsAhead*v.Group[0].Sync

@@ -160,6 +160,31 @@ func TestTheReasonAndTheSuccessor(t *testing.T) {
 	}
 }
 
+// A mirror that had got the lead for a defect would otherwise pass it back and forth.
+func TestAMirrorLeadsOnlyWhileTheFirstMachineHasADefect(t *testing.T) {
+	for name, c := range map[string]struct {
+		first Voter
+		want  Reason
+	}{
+		"no defect":        {Voter{ReachesAll: true}, Mirror},
+		"a doubtful link":  {Voter{}, None},
+		"a full disk":      {Voter{ReachesAll: true, IsFull: true}, None},
+		"little space":     {Voter{ReachesAll: true, IsShort: true}, None},
+		"a slow disk":      {Voter{ReachesAll: true, Sync: time.Second}, None},
+		"no clients":       {Voter{ReachesAll: true, IsRefusing: true}, None},
+		"it has given way": {Voter{ReachesAll: true, IsResting: true}, None},
+	} {
+		c.first.ID, c.first.IsHeard = "first", true
+		v := View{Group: Group{{ID: "mirror", IsHeard: true, IsMirror: true, Sync: time.Millisecond}, c.first}, Pace: time.Second, ElectionTimeout: time.Second}
+		var l Leader
+		early := l.Decide(v)
+		v.LedFor = time.Minute
+		if late := l.Decide(v); early.Reason != None || late.Reason != c.want {
+			t.Errorf("%s: the steps are %+v and %+v", name, early, late)
+		}
+	}
+}
+
 // With five voters, each may miss somebody. Voter 1 is as good as any, but no transfer reaches it.
 func TestALeaderGivesWayToAVoterThatItReaches(t *testing.T) {
 	f := newFaults(5)

@@ -3,7 +3,7 @@
 //
 // Raft needs only small packets on connections that exist already, and its heartbeats go on while a disk is slow or full.
 // So by itself it keeps a leader that serves nobody. Here, the leader compares itself with each voter in this order: can
-// write, reaches a quorum, accepts clients, reaches all, has space, has a fast disk.
+// write, reaches a quorum, accepts clients, reaches all, has space, has a fast disk, is not the mirror.
 //
 // Invariants, by name:
 //
@@ -28,6 +28,8 @@ type Voter struct {
 	IsHeard bool
 	// IsFull and IsShort describe the space on its disk. IsRefusing is set if its client port accepts no connections.
 	IsFull, IsShort, IsRefusing bool
+	// IsMirror is set on the second of two machines. Each request of the first would cross the link to such a leader twice.
+	IsMirror bool
 	// IsResting is set during the cooldown after it has given way.
 	IsResting bool
 	// Sync is how long an append to its log takes; 0 if that is not known.

@@ -88,11 +88,10 @@ func (g group) gather() (steps []Step) {
 			steps = append(steps, Step{Promote, m.ID})
 		}
 	}
-	if g.owesSeatToMirror() {
+	if g.seatsMirror() && !g[1].votes() && g[1][0].isReady() {
 		steps = append(steps, Step{Promote, g[1][0].ID})
 	}
-	// While the mirror has the third vote and responds, this step would weaken the group.
-	if len(g) == 2 && g[1].votes() && first.label() != "" && g[1].label() != "" && first[0].isReady() {
+	if len(g) == 2 && g[1].votes() && !g.seatsMirror() && first.label() != "" && g[1].label() != "" && first[0].isReady() {
 		steps = append(steps, Step{Demote, g[1][g[1].voters()-1].ID})
 	}
 	for i, m := range g {
@@ -107,14 +106,10 @@ func (g group) gather() (steps []Step) {
 	return steps
 }
 
-// owesSeatToMirror reports whether the first machine has two voters. With a third on the mirror, the group keeps its quorum
-// without any one of them, and the first machine still has a quorum by itself.
-func (g group) owesSeatToMirror() bool {
-	if len(g) != 2 || g[0].voters() != Seats-1 {
-		return false
-	}
-	m := g[1][0]
-	return m.IsMirror && !m.Voter && m.isReady() && !m.Away
+// seatsMirror reports whether the third vote belongs to the mirror, because the first machine has two. The group then keeps
+// its quorum without any one voter, and the first machine still has a quorum by itself.
+func (g group) seatsMirror() bool {
+	return len(g) == 2 && g[0].voters() == Seats-1 && g[1].voters() <= 1 && g[1][0].IsMirror && !g[1][0].Away
 }
 
 func retireNonvoters(members []Member) (steps []Step) {

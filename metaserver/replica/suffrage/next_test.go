@@ -63,6 +63,7 @@ func TestNext(t *testing.T) {
 		{"its spare", "a1!! a2 a3- b1*^", "promote a3, retire a1"},
 		{"the mirror stays the second machine", "a2 b1*^+", "transfer a2, demote b1"},
 		{"a third disk beside a mirror", "a1* a2 a3- b1^", "promote a3, demote b1"},
+		{"a silent mirror", "a1* a2 b1^!", ""},
 		{"a mirror that is away", "a1* a2 b1^!!", "demote b1"},
 		{"a third machine after a mirror", "a1* a2 b1^ c1-", "promote c1, retire a2"},
 		{"a drained mirror", "a1*= a2= b1^>", "retire b1"},
