@@ -69,10 +69,9 @@ func (p *Planner) PlanBucket(q *record.PutBucket) (*pb.RedundancyPlan, error) {
 		plan.Text += ". Locked versions keep their redundancy"
 	}
 	waitsWithFewerCopies := q.Code != 0 && !q.CodeWrites && clusters < state.WorthOf(q.Code)
-	if waitsWithFewerCopies && row.Code == 0 && row.Redundancy > clusters && !q.MayWeaken {
-		return nil, protocol.Errorf(protocol.PreconditionFailed,
-			"new objects of bucket %s have %s today, and would have only the cluster's %s until they are coded. Add --code-writes on, or accept that with --accept-less-redundancy",
-			q.Bucket, nameOf(row.Redundancy), nameOf(clusters))
+	weakensNewObjects := waitsWithFewerCopies && row.Code == 0 && row.Redundancy > clusters
+	if weakensNewObjects && plan.Text == "" {
+		plan.Text = c.describe()
 	}
 	if plan.Text != "" && waitsWithFewerCopies {
 		plan.Text += fmt.Sprintf(". New objects have %s until they are coded, unless --code-writes is on", text.Count(clusters, "copy"))
@@ -85,6 +84,9 @@ func (p *Planner) PlanBucket(q *record.PutBucket) (*pb.RedundancyPlan, error) {
 		if err := p.CheckLowering(); err != nil {
 			return nil, err
 		}
+	}
+	if weakensNewObjects && !plan.Weakens() {
+		plan.SurvivesBefore, plan.SurvivesAfter = c.countSurvived(c.before), c.countSurvived(clusters)
 	}
 	return plan, judge(plan, q.MayWeaken)
 }
@@ -160,9 +162,13 @@ func (p *Planner) plan(c change) *pb.RedundancyPlan {
 	if available := p.sumAvailable(c); available < more*0.999 {
 		plan.LackingBytes = uint64(more - available)
 	}
-	plan.Text = fmt.Sprintf("%s goes from %s to %s. Its data survives the loss of %s now, and of %s afterwards%s",
-		c.subject, nameOf(c.before), nameOf(c.after), nameNodes(plan.SurvivesBefore), nameNodes(plan.SurvivesAfter), describeSpace(plan))
+	plan.Text = fmt.Sprintf("%s. Its data survives the loss of %s now, and of %s afterwards%s",
+		c.describe(), nameNodes(plan.SurvivesBefore), nameNodes(plan.SurvivesAfter), describeSpace(plan))
 	return plan
+}
+
+func (c change) describe() string {
+	return fmt.Sprintf("%s goes from %s to %s", c.subject, nameOf(c.before), nameOf(c.after))
 }
 
 // costOf returns the bytes that are stored for each byte of data.

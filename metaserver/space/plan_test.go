@@ -130,7 +130,7 @@ func TestPlansOfABucket(t *testing.T) {
 		"during the upgrade":  {10, 0, []uint64{100, 100, 100}, &record.PutBucket{Redundancy: 2, MayWeaken: true}, protocol.Unsupported, "finalize"},
 		"a weaker code":       {10, 0, []uint64{100, 100, 100}, &record.PutBucket{Code: 2<<8 | 1}, protocol.PreconditionFailed, "frees about 90 MiB"},
 		"a code as strong":    {11, 0, slices.Repeat([]uint64{100}, 6), &record.PutBucket{Code: fourTwo}, 0, "to the erasure code 4+2"},
-		"new objects wait":    {11, 4, slices.Repeat([]uint64{100}, 9), &record.PutBucket{Code: 6<<8 | 3}, protocol.PreconditionFailed, "only the cluster's 3 copies"},
+		"new objects wait":    {11, 4, slices.Repeat([]uint64{100}, 9), &record.PutBucket{Code: 6<<8 | 3}, protocol.PreconditionFailed, "New objects have 3 copies until"},
 		"with coded writes":   {11, 4, slices.Repeat([]uint64{100}, 9), &record.PutBucket{Code: 6<<8 | 3, CodeWrites: true}, 0, "to the erasure code 6+3"},
 		"too few nodes":       {11, 0, []uint64{100, 100, 100}, &record.PutBucket{Code: fourTwo}, protocol.PreconditionFailed, "needs 6 nodes"},
 		"no factor":           {11, 0, []uint64{100, 100, 100}, &record.PutBucket{Redundancy: 6}, protocol.InvalidArgument, "must be 1 to 5"},
@@ -145,6 +145,14 @@ func TestPlansOfABucket(t *testing.T) {
 	}
 	if plan, err := newBed(t, 11, 0, 100, 100, 100).planner().PlanBucket(&record.PutBucket{Bucket: "empty", Redundancy: 1}); err != nil || plan.SizeVT() > 0 {
 		t.Errorf("a bucket without objects: %v, %v", plan, err)
+	}
+}
+
+// The console, a setup file and --dry-run plan with consent, and read from the plan whether they need it.
+func TestAPlanSaysThatNewObjectsSurviveLess(t *testing.T) {
+	p := newBed(t, 11, 4, slices.Repeat([]uint64{100}, 9)...).planner()
+	if plan, err := p.PlanBucket(&record.PutBucket{Bucket: "docs", Code: 6<<8 | 3, MayWeaken: true}); err != nil || !plan.Weakens() {
+		t.Errorf("%v, %v", plan, err)
 	}
 }
 

@@ -24,16 +24,16 @@ func (w wantedBucket) planRedundancy(ctx context.Context, b bucket, p *Plan) err
 	if slices.ContainsFunc(joined.changes, isRefused) {
 		return nil
 	}
-	refusal, err := b.judgeRedundancy(ctx, p, joined.changes)
+	refusal, err := b.judgeRedundancy(ctx, p, joinSteps(p.steps).changes)
 	joined.changes[len(joined.changes)-1].Refused = refusal
 	return err
 }
 
 func changesRedundancy(c Change) bool { return c.Setting == "copies" || c.Setting == "code" }
 
-// judgeRedundancy is Plan.judgeRedundancy for those of changes that set the bucket's copies or code.
+// judgeRedundancy is Plan.judgeRedundancy for those of changes that set the bucket's copies, code or coding of writes.
 func (b bucket) judgeRedundancy(ctx context.Context, p *Plan, changes []Change) (refusal string, err error) {
-	changes = slices.DeleteFunc(slices.Clone(changes), func(c Change) bool { return !changesRedundancy(c) })
+	changes = slices.DeleteFunc(slices.Clone(changes), func(c Change) bool { return !changesRedundancy(c) && c.Setting != "code-writes" })
 	accepted := client.BucketChange{AcceptLessRedundancy: true}
 	for _, c := range changes {
 		setting, _ := bucketsetting.Find(c.Setting)
