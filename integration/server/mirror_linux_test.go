@@ -4,11 +4,13 @@ package server
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -36,6 +38,11 @@ type mirrorRound struct {
 }
 
 func newMirrorRound(t *testing.T, disks ...string) *mirrorRound {
+	return newMirrorRoundOn(t, disks, []string{"a"})
+}
+
+// newMirrorRoundOn takes the folders of each machine's command line.
+func newMirrorRoundOn(t *testing.T, disks, secondDisks []string) *mirrorRound {
 	network, err := machines.New()
 	must(t, err)
 	t.Cleanup(func() { _ = network.Close() })
@@ -50,7 +57,7 @@ func newMirrorRound(t *testing.T, disks ...string) *mirrorRound {
 	r.writer = r.first.S3(started, started.Key())
 	r.load = NewLoad(t, r.writer)
 	r.load.Write(r.writer, 4)
-	joined := r.second.Start(append(r.first.JoinWords(), "a", "--listen", r.second.Address, "--zone", "two")...)
+	joined := r.second.Start(slices.Concat(r.first.JoinWords(), secondDisks, []string{"--listen", r.second.Address, "--zone", "two"})...)
 	r.reader = r.second.S3(joined, started.Key())
 	return r
 }
@@ -72,6 +79,12 @@ func (r *mirrorRound) writeFor(limit time.Duration) {
 	for ctx.Err() == nil {
 		_ = r.load.put(ctx, r.writer)
 	}
+}
+
+// letSecondLead needs a first machine with two voters.
+func (r *mirrorRound) letSecondLead() {
+	awaitRoles(r.first, "one one two")
+	r.first.AwaitSuccess("member", "transfer", r.second.Address+":7400")
 }
 
 // recoverOnSecond gives up the first machine, which must be dead. The refusal without consent must have these words.
@@ -139,6 +152,10 @@ func TestTheSecondMachineHasEveryAcknowledgedWrite(t *testing.T) {
 			r.load.AwaitMore(writers)
 			awaitMirror(r.first, "in-sync")
 
+			if round%6 == 1 {
+				r.letSecondLead()
+				r.load.AwaitMore(writers)
+			}
 			end = r.silenceSecond(random.IntN(4) > 0)
 			r.writeFor(lastMoments)
 			r.first.Kill()
@@ -242,7 +259,7 @@ func TestTwoDisksAndAMirrorWriteWithoutAnyOneOfThem(t *testing.T) {
 		wait.Until(t, "a write "+what, func() bool { return r.load.put(t.Context(), r.writer) == nil })
 	}
 
-	r.first.AwaitSuccess("member", "transfer", r.second.Address+":7400")
+	r.letSecondLead()
 	r.load.Write(r.writer, 4)
 	awaitMirror(r.first, "in-sync")
 	end := r.silenceSecond(true)
@@ -265,6 +282,65 @@ func TestTwoDisksAndAMirrorWriteWithoutAnyOneOfThem(t *testing.T) {
 	awaitRoles(r.first, "[two] one", "one one two")
 	awaitMirror(r.first, "in-sync")
 	r.load.Verify(r.reader)
+}
+
+func TestTheMetadataMovesBesideAMirrorThatLeads(t *testing.T) {
+	needMachines(t)
+	t.Parallel()
+	r := newMirrorRound(t, "a", "b")
+	r.letSecondLead()
+	wait.Until(t, "the first machine leads again", func() bool {
+		var members []struct{ Machine, Role string }
+		text, _ := r.first.Try("member", "list", "-o", "json")
+		return json.Unmarshal([]byte(text), &members) == nil && slices.Contains(members, struct{ Machine, Role string }{"one", "leader"})
+	})
+
+	r.first.Stop()
+	r.first.Start(append(r.line, "--metadata-dir", "ssd")...)
+	awaitMetadataOn(r.first, []string{"ssd"}, []string{"a", "b"})
+	awaitRoles(r.first, "[two] one")
+	awaitMirror(r.first, "in-sync")
+	r.load.Verify(r.reader)
+}
+
+func TestAHungMirrorStallsWritesBriefly(t *testing.T) {
+	needMachines(t)
+	if err := machines.MissingDrives(); err != nil {
+		t.Skip(err)
+	}
+	// The leader needs nine seconds to notice the hang by itself.
+	const longestStall, objects = 7 * time.Second, 40
+	for name, flags := range map[string][]string{"blocks and log": nil, "only blocks": {"--metadata-dir", "ssd"}} {
+		t.Run(name, func(t *testing.T) {
+			drive, err := machines.NewDrive(filepath.Join(t.TempDir(), "a"), 2<<30)
+			must(t, err)
+			t.Cleanup(func() { _ = drive.Close() })
+			r := newMirrorRoundOn(t, []string{"a"}, append([]string{drive.Dir}, flags...))
+			awaitMirror(r.first, "in-sync")
+			r.load.Write(r.writer, 4)
+
+			must(t, drive.Hang())
+			t.Cleanup(func() { _ = drive.Resume() })
+			var stalled time.Duration
+			for range objects {
+				begun := time.Now()
+				r.load.Write(r.writer, 1)
+				if took := time.Since(begun); took > time.Second/2 {
+					t.Logf("a write took %v", took)
+					stalled += took
+				}
+			}
+			if stalled > longestStall {
+				t.Errorf("writes have stalled for %v", stalled)
+			}
+			if state, err := readMirror(r.first); err != nil || state == "in-sync" {
+				t.Errorf("the mirror is %q: %v", state, err)
+			}
+			must(t, drive.Resume())
+			awaitMirror(r.first, "in-sync")
+			r.load.Verify(r.reader)
+		})
+	}
 }
 
 func TestAMirrorThatWasStoppedSaysWhatItMayLack(t *testing.T) {

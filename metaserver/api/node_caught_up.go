@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/api/stopping"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -46,7 +46,7 @@ func (a *API) nodeCaughtUp(ctx context.Context, q *pb.NodeStopRequest) (*pb.Node
 // canRestoreCopies reports whether waiting is enough for all blocks to get their copies.
 func canRestoreCopies(status *pb.ClusterStatus) bool {
 	up := slices.DeleteFunc(slices.Clone(status.GetNodes()), func(n *pb.BlockNode) bool { return n.GetState() != pb.NodeState_NODE_STATE_UP })
-	isPaused := status.GetPausedClasses()&(1<<state.ClassRedundancy|1<<state.ClassRebuild) != 0
+	isPaused := status.GetPausedClasses()&stopping.RepairClasses != 0
 	return !isPaused && len(up) >= int(status.GetRedundancy()) && !slices.ContainsFunc(status.GetNodes(), mayHoldUpRepairs)
 }
 
