@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -92,6 +93,12 @@ func TestDamageWithoutParity(t *testing.T) {
 	w.start("data")
 	said := w.expect(exitPartial, "problem: plain/large:", w.importLine()...)
 	w.expect(exitPartial, "problem: plain/large:", w.importLine("--verify")...)
+	if status := w.send(w.endpoint, rootKey, "GET /plain").Status; status != http.StatusServiceUnavailable {
+		t.Errorf("the listing of a bucket that lacks objects has the status %d", status)
+	}
+	for _, note := range regexp.MustCompile(`bucket (\S+) lacks objects`).FindAllStringSubmatch(said, -1) {
+		w.expect(0, "has forgotten", "import", "--forget", note[1])
+	}
 	got := w.observe(w.endpoint)
 	isNamed := func(fact string) bool {
 		name, _, _ := strings.Cut(fact, ", version ")
