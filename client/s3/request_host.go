@@ -57,8 +57,10 @@ func cutLongestHost(host string, names []string) (shortest string) {
 func (q *request) mayHaveBucketInHost() bool {
 	host := hostOf(q.http)
 	_, notAddress := netip.ParseAddr(host)
-	isKnown := strings.EqualFold(host, q.gateway.cfg.Domain) || slices.Contains(q.gateway.cfg.Hosts, host) || q.gateway.bucketInHost(host) != ""
-	isRead := q.bucket != "" && q.bucket == cutLongestHost(host, q.gateway.cfg.Hosts)
+	cfg := &q.gateway.cfg
+	isOwn := strings.EqualFold(host, cfg.Domain) || host == cfg.MachineName || slices.Contains(cfg.Hosts, host)
+	isKnown := isOwn || q.gateway.bucketInHost(host) != ""
+	isRead := q.bucket != "" && q.bucket == cutLongestHost(host, cfg.Hosts)
 	return notAddress != nil && !isKnown && !isRead && strings.Contains(host, ".") && !strings.HasPrefix(host, "s3.")
 }
 
@@ -157,8 +159,12 @@ func (q *request) lacksPartOfPath() bool {
 
 func (q *request) adviseDomain(bucket string) string {
 	host := hostOf(q.http)
+	ownName := "use --domain " + host
+	if q.gateway.cfg.Domain != "" { // Other clients need the domain that is set.
+		ownName = "give it in --s3-url, or add --https-hosts " + host
+	}
 	return "; if " + host + " means the bucket " + bucket + ", start the server with --domain " + strings.TrimPrefix(host, bucket+".") +
-		", or make the client use path-style addresses; if it is the name of the gateway, use --domain " + host
+		", or make the client use path-style addresses; if it is the name of the gateway, " + ownName
 }
 
 // suggestDomain adds a hint to an error whose cause may be that the gateway has misread the host name.

@@ -47,6 +47,18 @@ func testBucketInHost(t *testing.T, w *world) {
 	w.lacks(send("gateway.store.test", "GET", "/hosted-none/a", ""), "--domain")
 	w.server = w.serve(s3.Config{Domain: "hosted.store.test"})
 	w.has(send(host, "GET", "/?encoding-type=url", ""), "hosted-too")
+
+	// It changes other buckets only if it knows that name, and the refusal says how it learns it.
+	for advice, cfg := range map[string]s3.Config{"--domain hosted.store.test": {}, "--https-hosts hosted.store.test": {Domain: "s3.test"}} {
+		w.server = w.serve(cfg)
+		w.has(send(host, "PUT", "/hosted-too/a", "content"), advice)
+		w.responses(send("hosted", "PUT", "/hosted-too/a", "content"), 200, "")
+	}
+	const name = "hosted.store.test"
+	for _, cfg := range []s3.Config{{Domain: name}, {MachineName: name}, {Domain: "s3.test", Hosts: []string{name}}} {
+		w.server = w.serve(cfg)
+		w.responses(send(host, "PUT", "/hosted-too/a", "content"), 200, "")
+	}
 }
 
 func TestBucketBeforeAKnownHost(t *testing.T) {

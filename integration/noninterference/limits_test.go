@@ -134,7 +134,7 @@ func (w *world) checkRateLimits() {
 		case k.kind == plainKey:
 			continue
 		case k.isSession():
-			w.machine.Run("limit", "set", "--requests", "1", "--key", k.id)
+			w.machine.Run("limit", "set", "--requests", "1", "--key", "id:"+k.id)
 		default:
 			w.machine.Run("limit", "set", "--requests", "1", "--user", "user-"+k.id, "--owner", k.owner)
 		}

@@ -60,7 +60,7 @@ var rooms = []room{
 	{program + "copy/estimate", withSDK("blockserver/store/blockfile", "metaserver/state", program+"app/terminal", program+"copy/transfer/...")},
 	{program + "recovery/giveup", withSDK(program + "report")},
 	{program + "copy/heal", withSDK("blockserver/store/...", program+"copy/export")},
-	{program + "copy/replicate", withSDK(program+"copy/gains", program+"copy/heal", program+"setup/identitysetting", program+"copy/transfer")},
+	{program + "copy/replicate", withSDK(program+"app/literal", program+"copy/gains", program+"copy/heal", program+"setup/identitysetting", program+"copy/transfer")},
 	{program + "copy/gains", withSDK()},
 	{program + "minio/minioimport", withSDK(program+"copy/gains", program+"setup/apply")},
 	{program + "minio/miniomode", withSDK(program+"app", program+"report/movestatus", program+"server", program+"server/control", program+"server/machine", program+"setup/apply", program+"app/keyfile", program+"minio/minioimport", program+"minio/movein", program+"server/disks", program+"server/ports")},

@@ -161,6 +161,15 @@ func TestEveryPlaceSparesItsNeighbors(t *testing.T) {
 	if said := y.expect(app.ExitUsage, "import http://"+y.cluster.Endpoints()[0]+" docs/log --delete"); !strings.Contains(said, "is ambiguous") {
 		t.Errorf("an import from a store: %s", said)
 	}
+	takesRule := func(c *cobra.Command) bool { return strings.Contains(c.Flags().FlagUsages(), "BUCKET/PREFIX") }
+	if paths := listCommandsWhere(testRoot(), takesRule); !slices.Equal(paths, []string{"replicate"}) {
+		t.Errorf("the flags of %q take a place, and only those of replicate are checked", paths)
+	}
+	for _, flag := range []string{"--include", "--exclude"} {
+		if said := y.expect(app.ExitUsage, "replicate --from "+y.cluster.Endpoints()[0]+" "+flag+" docs/log"); !strings.Contains(said, "is ambiguous") {
+			t.Errorf("replicate %s: %s", flag, said)
+		}
+	}
 }
 
 func (y typist) countTrash(bucket, prefix string) (n int) {

@@ -40,6 +40,14 @@ type GatewayConfig struct {
 	URL, WebsiteURL string
 }
 
+func (p gatewayPlace) machineName() string {
+	name := hostport.Host(p.address)
+	if p.machine != nil {
+		name = cmp.Or(p.machine.host, name)
+	}
+	return strings.ToLower(name)
+}
+
 // listOwnHosts returns the host names that the operator has given to the gateway. It leaves out those with which the
 // names of machines may end: a single label, as in Kubernetes, and the domain of this machine.
 func (c GatewayConfig) listOwnHosts(place gatewayPlace) (hosts []string) {
@@ -47,13 +55,9 @@ func (c GatewayConfig) listOwnHosts(place gatewayPlace) (hosts []string) {
 	if c.Certificate != nil {
 		names = append(names, c.Certificate.ListOwnHosts()...)
 	}
-	machine := hostport.Host(place.address)
-	if place.machine != nil {
-		machine = cmp.Or(place.machine.host, machine)
-	}
 	for _, name := range names {
 		name = strings.ToLower(name)
-		isDomain := !strings.Contains(name, ".") || strings.HasSuffix(strings.ToLower(machine), "."+name)
+		isDomain := !strings.Contains(name, ".") || strings.HasSuffix(place.machineName(), "."+name)
 		if !isDomain && net.ParseIP(name) == nil {
 			hosts = append(hosts, name)
 		}
@@ -139,7 +143,7 @@ func openGatewayAt(place gatewayPlace, cfg GatewayConfig) (*Gateway, error) {
 	g.isSeparate = place.isSeparate
 	g.noIssuedCertificate, g.httpsHosts = cfg.NoIssuedCertificate, cfg.HTTPSHosts
 	g.publicURL, g.websiteURL, g.cfg.InProcess = cfg.URL, cfg.WebsiteURL, &gateway.InProcess{}
-	g.cfg.S3.Hosts = cfg.listOwnHosts(place)
+	g.cfg.S3.Hosts, g.cfg.S3.MachineName = cfg.listOwnHosts(place), place.machineName()
 	// With AllowHTTP, or with a gatewayMachine, accept forwarding headers only from trusted proxies. In other
 	// cases, plain HTTP can only come from a proxy on this machine.
 	g.cfg.S3.OnlyTrustedProxies = cfg.AllowHTTP || place.machine != nil
@@ -183,7 +187,7 @@ func (g *Gateway) listen(place gatewayPlace) (err error) {
 		}
 	}
 	if len(g.httpsHosts) > 0 && g.cfg.Certificate == nil {
-		g.cfg.S3.Logger.Warn("--https-hosts has no effect, because this gateway serves only plain HTTP; " +
+		g.cfg.S3.Logger.Warn("--https-hosts gives no certificate, because this gateway serves only plain HTTP; " +
 			"for HTTPS, give --listen an address that other machines reach, or give --https-cert")
 	}
 	g.url = EndpointOf(g.listener, g.cfg.Certificate)

@@ -19,7 +19,7 @@ func TestHostsOfACertificateAreNotDroppedInSilence(t *testing.T) {
 			t.Fatal(err)
 		}
 		g.Close()
-		if hasWarned := strings.Contains(log.String(), "--https-hosts has no effect"); hasWarned != (hosts != nil) {
+		if hasWarned := strings.Contains(log.String(), "--https-hosts gives no certificate"); hasWarned != (hosts != nil) {
 			t.Errorf("with the hosts %v, the log is %q", hosts, log.String())
 		}
 	}

@@ -153,6 +153,7 @@ def survey_level4():
 def make_level5():
     ashlar("bucket", "create", "packed", "--compression", "better")
     s3.put_object(Bucket="packed", Key="rows", Body=b"".join(b"row %d of an indexed block\n" % n for n in range(40000)))
+    ashlar("key", "create", "--owner", "finance", "--allow", "list:*")
     ashlar("limit", "set", "--owner", "finance", "--quota", "2TiB", "--requests", "2000")
 
 

@@ -141,14 +141,20 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-// refuseUnknownBucket keeps settings from going to a mistyped name. An emptied bucket is known by what it has left.
+// refuseUnknownBucket keeps settings from going to a mistyped name. An implicit bucket that was emptied is known by what
+// it has left.
 func refuseUnknownBucket(ctx context.Context, c *client.Client, bucket string) error {
 	err := app.CheckBucketExists(ctx, c, bucket)
-	if kind := protocol.KindOf(err); kind != protocol.NotFound && kind != protocol.Unauthorized {
+	kind := protocol.KindOf(err)
+	if err != nil && kind != protocol.NotFound && kind != protocol.Unauthorized {
 		return err
 	}
 	isAbsent, question := report.CheckAbsent(ctx, c, bucket)
-	if !isAbsent && protocol.KindOf(err) == protocol.Unauthorized { // The key may change the settings without reading them.
+	switch {
+	case kind == protocol.NotFound:
+	case !isAbsent: // The key may also change the settings without reading them.
+		return nil
+	case err == nil && !app.WasBucketDeleted(ctx, c, bucket):
 		return nil
 	}
 	return protocol.Errorf(protocol.NotFound, "there is no bucket %s, and `ashlar bucket create` takes the same flags for a new one%s", bucket, question)

@@ -13,13 +13,13 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/app/literal"
 	"github.com/ashlar/ashlar/cmd/internal/app/terminal"
 	"github.com/ashlar/ashlar/cmd/internal/copy/export/restore"
 	"github.com/ashlar/ashlar/cmd/internal/minio/minioimport"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/access"
 )
 
 // maxHeldProblems limits the problems that an import buffers for its summary. Further ones are printed
@@ -165,12 +165,11 @@ func parsePlaces(args []string, into string) (places []s3.ImportPlace, err error
 // folder, so an import that replaces or deletes refuses a path without a slash or a star.
 func readPrefixes(m s3.Import, places []s3.ImportPlace) error {
 	for i, p := range places {
-		if place := (access.Grant{}).WithPath(p.Prefix); place.IsPlace && (m.Overwrite || m.Delete) {
-			name := p.Bucket + "/" + p.Prefix
-			return protocol.Errorf(protocol.InvalidArgument, "%s is ambiguous; write %s for the folder, or %s for all names that begin with it",
-				protocol.Quote(name), protocol.Quote(name+"/"), protocol.Quote(name+"*"))
+		prefix, ambiguity := literal.ReadBarePrefix(p.Bucket, p.Prefix)
+		if ambiguity != nil && (m.Overwrite || m.Delete) {
+			return ambiguity
 		}
-		places[i].Prefix = strings.TrimSuffix(p.Prefix, "*")
+		places[i].Prefix = prefix
 	}
 	return nil
 }

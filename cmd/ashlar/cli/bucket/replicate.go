@@ -50,8 +50,8 @@ func ReplicateCommand(a *app.App) *cobra.Command {
 	}
 	flags := cmd.Flags()
 	f.from.BindFlags(flags)
-	flags.StringArrayVar(&f.include, "include", nil, "replicate only this `BUCKET`, BUCKET/PREFIX or BEGINNING*; the most specific rule wins")
-	flags.StringArrayVar(&f.exclude, "exclude", nil, "leave out this `BUCKET`, BUCKET/PREFIX or BEGINNING*")
+	flags.StringArrayVar(&f.include, "include", nil, "replicate only this `BUCKET`, BUCKET/FOLDER/, BUCKET/PREFIX* or BEGINNING*; the most specific rule wins")
+	flags.StringArrayVar(&f.exclude, "exclude", nil, "leave out this `BUCKET`, BUCKET/FOLDER/, BUCKET/PREFIX* or BEGINNING*")
 	flags.DurationVar(&f.Every, "every", 0, "keep running, and poll for changes at this `time` interval")
 	flags.BoolVar(&f.DryRun, "dry-run", false, "only show what would be copied, and the conflicts")
 	flags.DurationVar(&f.Trash, "trash", replicate.DefaultTrash, "give new replica buckets a trash that keeps objects for this `time`")

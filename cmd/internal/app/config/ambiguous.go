@@ -23,7 +23,9 @@ var itemReaders = map[string]func(string) (string, error){
 // RefuseAmbiguous refuses a flag or an argument with minutes that may be months, and a value of a repeated flag that
 // looks like several. It removes literal.Marker from the values that have it.
 func RefuseAmbiguous(cmd *cobra.Command) error {
-	refusal := literal.CheckPeriod(cmd.Name(), strings.Join(cmd.Flags().Args(), " "))
+	args := cmd.Flags().Args()
+	afterPlace := args[min(1, len(args)):] // The name of a folder may look like a period.
+	refusal := literal.CheckPeriod(cmd.Name(), strings.Join(afterPlace, " "))
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if err := readFlag(f); err != nil && refusal == nil {
 			refusal = protocol.Errorf(protocol.InvalidArgument, "--%s: %w", f.Name, dropKind(err))

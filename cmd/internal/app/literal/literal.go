@@ -108,11 +108,11 @@ func ReadPair(text string) (string, error) { return readValue("the pair", text, 
 // ReadItem reads a value of a repeated flag, which may have stray white space from splitting a list.
 func ReadItem(text string) (string, error) { return readValue("the value", text, anyOf()) }
 
-// ReadBucketRule reads BUCKET, BUCKET/PREFIX or BEGINNING*.
+// ReadBucketRule reads BUCKET, BUCKET/FOLDER/, BUCKET/PREFIX* or BEGINNING*.
 func ReadBucketRule(text string) (string, error) {
 	return readValue("the value", text, func(text string) string {
 		bucket, prefix, _ := strings.Cut(strings.TrimPrefix(text, "ashlar://"), "/")
-		return cmp.Or(findMistake(strings.TrimSuffix(bucket, "*"), variable, words, star), findInPrefix(prefix))
+		return cmp.Or(findMistake(strings.TrimSuffix(bucket, "*"), variable, words, star), findInPrefix(strings.TrimSuffix(prefix, "*")))
 	})
 }
 
@@ -132,6 +132,18 @@ func ReadPattern(text string) (string, error) {
 			`repeat the flag for each pattern, or put \ before a comma, a space or a quote that is a part of the name`, protocol.Quote(text))
 	}
 	return text, nil
+}
+
+// ReadBarePrefix returns the prefix of a path in bucket, for work that cannot select one object and one folder together. So
+// the path must end with a slash or a star.
+func ReadBarePrefix(bucket, path string) (string, error) {
+	place := access.Grant{}.WithPath(path)
+	if !place.IsPlace {
+		return place.Prefix, nil
+	}
+	name := bucket + "/" + path
+	return path, protocol.Errorf(protocol.InvalidArgument, "%s is ambiguous; write %s for the folder, or %s for all names that begin with it",
+		protocol.Quote(name), protocol.Quote(name+"/"), protocol.Quote(name+"*"))
 }
 
 // ReadPath reads the path of a grant, which may end with a star.

@@ -117,7 +117,7 @@ func testWrongVersion(s accident) {
 }
 
 func testForgottenFilters(s accident) {
-	narrow := s.filter(s.bucket+"/b", "")
+	narrow := s.filter(s.bucket+"/b*", "")
 	s.replicate(s.forth(Config{Filter: narrow}))
 	_, promoted := s.promote(s.second)
 	for range 2 {
@@ -131,7 +131,7 @@ func testForgottenFilters(s accident) {
 // testUncheckedRejoin forgets the filters, with a key to which the source does not tell them.
 func testUncheckedRejoin(s accident) {
 	s.put(s.first, "b", "deleted later")
-	narrow := s.filter(s.bucket+"/b", "")
+	narrow := s.filter(s.bucket+"/b*", "")
 	s.replicate(s.forth(Config{Filter: narrow}))
 	_, promoted := s.promote(s.second)
 	s.must(s.second.Delete(s.Context(), s.bucket, "b"))

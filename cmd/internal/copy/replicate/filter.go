@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/cmd/internal/app/literal"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -19,7 +20,7 @@ type rule struct {
 	wildcard, include bool
 }
 
-// ParseFilter reads rules of the forms BUCKET, BUCKET/PREFIX and BEGINNING*. Without include, all is included.
+// ParseFilter reads rules of the forms BUCKET, BUCKET/FOLDER/, BUCKET/PREFIX* and BEGINNING*. Without include, all is included.
 func ParseFilter(include, exclude []string) (Filter, error) {
 	var f Filter
 	for i, text := range slices.Concat(include, exclude) {
@@ -46,9 +47,8 @@ func parseRule(text string) (r rule, err error) {
 	r.bucket, r.prefix, _ = strings.Cut(strings.TrimPrefix(text, "ashlar://"), "/")
 	r.bucket, r.wildcard = strings.CutSuffix(r.bucket, "*")
 	switch {
-	case strings.Contains(r.bucket, "*") || strings.HasSuffix(r.prefix, "*"):
-		return r, protocol.Errorf(protocol.InvalidArgument, "%s: a * may only end the name of a bucket, and a prefix must not end with one",
-			protocol.Quote(text))
+	case strings.Contains(r.bucket, "*"):
+		return r, protocol.Errorf(protocol.InvalidArgument, "%s: a * may only end the name of a bucket, or a prefix", protocol.Quote(text))
 	case r.wildcard && r.prefix != "":
 		return r, protocol.Errorf(protocol.InvalidArgument, "%s: a prefix needs the whole name of its bucket", protocol.Quote(text))
 	case r.wildcard:
@@ -56,7 +56,8 @@ func parseRule(text string) (r rule, err error) {
 	case isOwnBucket(r.bucket):
 		return r, protocol.Errorf(protocol.InvalidArgument, "each cluster has a bucket %s of its own, which is never replicated; leave it out", r.bucket)
 	}
-	return r, cmp.Or(protocol.CheckBucket(r.bucket), protocol.CheckPrefix(r.prefix))
+	r.prefix, err = literal.ReadBarePrefix(r.bucket, r.prefix)
+	return r, cmp.Or(protocol.CheckBucket(r.bucket), err, protocol.CheckPrefix(r.prefix))
 }
 
 func isOwnBucket(name string) bool {

@@ -10,6 +10,7 @@ func TestFilter(t *testing.T) {
 	for _, c := range []struct{ include, exclude, in, out string }{
 		{"", "", "docs/a logs/", ""},
 		{"", "logs docs/tmp/", "docs/a docs/tmp", "logs/a docs/tmp/a"},
+		{"", "docs/tmp*", "docs/a", "docs/tmp docs/tmp/a docs/tmpl/a"},
 		{"docs", "", "docs/a", "docs2/a logs/a"},
 		{"docs docs/tmp/keep/", "docs/tmp/", "docs/a docs/tmp/keep/a", "docs/tmp/a"},
 		{"* logs-web/2026/", "logs-*", "docs/a logs-web/2026/a", "logs-db/a logs-web/2025/a"},
@@ -28,7 +29,7 @@ func TestFilter(t *testing.T) {
 			}
 		}
 	}
-	for _, wrong := range []string{"", "*/tmp/", "d*cs", "docs/*", "Docs", "ashlar.s3", "both"} {
+	for _, wrong := range []string{"", "*/tmp/", "d*cs", "docs/tmp", "Docs", "ashlar.s3", "both"} {
 		if _, err := ParseFilter([]string{wrong}, []string{"both/"}); err == nil {
 			t.Errorf("%q was accepted", wrong)
 		}

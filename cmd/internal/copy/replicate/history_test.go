@@ -135,7 +135,7 @@ func testLaneAheadOfComparison(s *sites) {
 	for laneOf(left) != laneOf("a") {
 		left += "."
 	}
-	narrow := Config{Filter: s.filter(s.bucket+"/a", "")}
+	narrow := Config{Filter: s.filter(s.bucket+"/a*", "")}
 	s.replicate(narrow)
 	before, err := readCursors(s.Context(), s.target, s.bucket)
 	s.must(err)

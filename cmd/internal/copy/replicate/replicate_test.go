@@ -217,7 +217,7 @@ func testDryRun(s *sites) {
 }
 
 func testFilters(s *sites) {
-	narrow := Config{Filter: s.filter("filters/a/ filters/a/tmp/keep filters/c", "filters/a/tmp/")}
+	narrow := Config{Filter: s.filter("filters/a/ filters/a/tmp/keep* filters/c*", "filters/a/tmp/")}
 	for _, content := range []string{"listed", "followed"} {
 		for _, name := range []string{"a/1", "a/tmp/1", "a/tmp/keep", "b", "c"} {
 			s.put(s.source, name, content)

@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -40,5 +41,64 @@ func checkAmbiguous(t *testing.T, w world, ambiguous, clear string) {
 	w.check(err)
 	if r, err := w.parse(ambiguous).Ensure(t.Context(), w.c); err != nil || len(r.Skipped)+len(r.Changes) > 0 {
 		t.Errorf("a start with %s, which is stored: %+v, %v", ambiguous, r, err)
+	}
+}
+
+// placesOfFields are valid files by their sections, each with a place for one more field.
+var placesOfFields = map[string][]string{
+	"cluster": {`{%s}`},
+	"buckets": {`{docs: {%s}}`, `{docs: {lifecycle: [{keep-noncurrent: 1, %s}]}}`, `{docs: {cors: [{origins: "*", methods: GET, %s}]}}`},
+	"keys":    {`{app: {allow: "read:docs", %s}}`},
+	"users":   {`{ann: {%s}}`},
+	"groups":  {`{staff: {%s}}`},
+	"roles": {`{ci: {trust: {Version: "2012-10-17", Statement: [{Effect: Allow, Action: "sts:AssumeRole", ` +
+		`Principal: {AWS: "arn:aws:iam::ashlar:user/ann"}}]}, %s}}`},
+	"policies":  {`{keep: {document: {Version: "2012-10-17", Statement: [{Effect: Deny, Action: "s3:*", Resource: "*"}]}, %s}}`},
+	"providers": {`{company: {issuer: "https://127.0.0.1:1", %s}}`},
+	"webhooks":  {`{hook: {url: "http://127.0.0.1:1/", %s}}`},
+	"limits":    {`{owners: {ashlar: {requests: 1, %s}}}`},
+}
+
+// fieldsOfMinutes say why a field takes 6m.
+var fieldsOfMinutes = map[string]string{"max-age": "no browser keeps a preflight for months"}
+
+// listFields returns the fields that the parser offers instead of an unknown one.
+func listFields(t *testing.T, place string) []string {
+	_, err := parse(fmt.Sprintf(place, "unknown: 1"))
+	_, choices, found := strings.Cut(fmt.Sprint(err), "the choices are ")
+	if !found {
+		t.Fatalf("%s: %v", place, err)
+	}
+	return strings.Split(choices, ", ")
+}
+
+func TestEveryFieldRefusesLoneMinutes(t *testing.T) {
+	w := startWorld(t)
+	checked := 0
+	for _, section := range listFields(t, "%s") {
+		if placesOfFields[section] == nil {
+			t.Errorf("the section %s is not checked", section)
+		}
+		for _, place := range placesOfFields[section] {
+			place = section + ": " + place
+			w.parse(fmt.Sprintf(place, ""))
+			for _, field := range listFields(t, place) {
+				for _, form := range []string{"%s", "governance:%s", "every=%s,last=1"} {
+					write := func(period string) string { return fmt.Sprintf(place, field+`: "`+fmt.Sprintf(form, period)+`"`) }
+					_, ofPeriod := parse(write("0h6m"))
+					_, ofWord := parse(write("0h6x"))
+					if ofPeriod != nil || ofWord == nil || fieldsOfMinutes[field] != "" {
+						continue
+					}
+					checked++
+					if _, err := w.parse(write("6m")).Apply(t.Context(), w.c); !strings.Contains(fmt.Sprint(err), "6m is ambiguous") {
+						t.Errorf("%s: %v", write("6m"), err)
+					}
+				}
+			}
+		}
+	}
+	if t.Logf("%d fields", checked); checked == 0 {
+		t.Error("no field takes a period")
 	}
 }

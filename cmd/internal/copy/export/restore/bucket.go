@@ -97,7 +97,8 @@ func (b *bucket) readSource(ctx context.Context) error {
 	for _, prefix := range b.prefixes {
 		if prefix != "" && isEmpty(b.versions(ctx, prefix)) {
 			if b.Match == MatchExact || placeOf(prefix).IsPlace {
-				return protocol.Errorf(protocol.NotFound, "run %d has no object or folder %s; `ashlar export ls` shows its names, and --at chooses another run",
+				return protocol.Errorf(protocol.NotFound, "run %d has no object or folder %s; `ashlar export ls` shows its names, and --at chooses another run. "+
+					"For all names that begin so, add a *",
 					b.Run.Number, protocol.Quote(prefix))
 			}
 			return protocol.Errorf(protocol.NotFound, "run %d has no name that begins with %s; check the prefix, or choose another run with --at",

@@ -55,13 +55,17 @@ func startOf(path string) string { return strings.TrimSuffix(path, "*") }
 
 // versions iterates over the versions that one path selects.
 func (b *bucket) versions(ctx context.Context, path string) iter.Seq2[export.Entry, error] {
-	selects := placeOf(path).HasName
+	selects, last := placeOf(path).HasName, placeOf(path).Prefix
 	if b.Match == MatchExact {
-		selects = func(name string) bool { return name == path }
+		selects, last = func(name string) bool { return name == path }, path
 	}
 	return func(yield func(export.Entry, error) bool) {
 		for e, err := range b.Export.Versions(ctx, b.Run, b.exported.Name, startOf(path)) {
-			if (err != nil || selects(e.Name)) && !yield(e, err) {
+			if err != nil || selects(e.Name) {
+				if !yield(e, err) {
+					return
+				}
+			} else if e.Name > last {
 				return
 			}
 		}
