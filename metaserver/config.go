@@ -92,7 +92,7 @@ type Config struct {
 	// WithoutSecrets restores an encrypted backup even if the secrets inside it are encrypted to a different recovery
 	// key than the file itself.
 	WithoutSecrets bool
-	// SpareSecrets are results of Folder.EncodeSecrets. A restore without RecoveryKey takes the secrets from them.
+	// SpareSecrets are results of credentials.ShareSpare. A restore without RecoveryKey takes the secrets from them.
 	SpareSecrets [][]byte
 	// RecoverFromSurvivor is for a server whose group has lost its majority for ever. The
 	// server starts a new group with the metadata in its folder. Changes that only the

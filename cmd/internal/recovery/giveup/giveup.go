@@ -292,5 +292,5 @@ func (l Loss) newRemoval(node uint32, acceptLoss bool) *pb.NodeRemoveRequest {
 }
 
 // UnerasedAdvice is for disks that have left the cluster, and that no server could erase.
-const UnerasedAdvice = "An old disk keeps its data, and if it had a metaserver or the cluster had no recovery key, the key of the CA. Erase or destroy it. " +
+const UnerasedAdvice = "An old disk keeps its data, and if it had a metaserver or was the only data disk, the key of the CA. Erase or destroy it. " +
 	"If somebody else may have it unencrypted, run `ashlar certificate replace-authority --log-in-again`."

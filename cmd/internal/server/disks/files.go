@@ -21,7 +21,7 @@ const (
 	CalledFile = "ashlar-called.txt"
 	// LoginFile has the machine's client certificate, its key, the CA and the metaservers' addresses (login.go).
 	LoginFile = "login.pem"
-	// SecretsFile has a spare copy of the cluster's secrets, while it has no recovery key (spare_secrets.go).
+	// SecretsFile has a share of the cluster's secrets, while it has no recovery key (spare_secrets.go).
 	SecretsFile = "secrets.key"
 	// HTTPSFile has the gateway's certificate and its key.
 	HTTPSFile = "https.pem"
