@@ -30,6 +30,8 @@ type Invitation struct {
 	RecoveryKey string
 	// LacksRecoveryKey is set if the cluster needs a new recovery key, and Config.NoRecoveryKey prevented it.
 	LacksRecoveryKey bool
+	// PutRecoveryKey then takes the public half of a key that the caller has found a safe place for.
+	PutRecoveryKey func(ctx context.Context, public []byte) error `json:"-"`
 }
 
 // invite makes the tokens when the cluster is ready, and passes them to Config.Invite.
@@ -83,16 +85,20 @@ func (s *Server) makeRecoveryKey(ctx context.Context, i *Invitation) error {
 		return err
 	}
 	if s.cfg.NoRecoveryKey {
-		i.LacksRecoveryKey = true
+		i.LacksRecoveryKey, i.PutRecoveryKey = true, s.putRecoveryKey
 		return nil
 	}
 	key, err := sealed.NewKey()
 	if err != nil {
 		return err
 	}
-	if err := retryUntilDone(ctx, func() error { return s.admin.PutRecoveryKey(ctx, s.AdminAddr(), key.Public()) }); err != nil {
+	if err := s.putRecoveryKey(ctx, key.Public()); err != nil {
 		return err
 	}
 	i.RecoveryKey = key.Text()
 	return nil
+}
+
+func (s *Server) putRecoveryKey(ctx context.Context, public []byte) error {
+	return retryUntilDone(ctx, func() error { return s.admin.PutRecoveryKey(ctx, s.AdminAddr(), public) })
 }

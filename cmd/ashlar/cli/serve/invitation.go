@@ -70,6 +70,8 @@ On your own machine, once:
 	switch {
 	case i.RecoveryKey != "":
 		fmt.Fprintf(to, "The recovery key of this cluster, which is shown only now:\n\n  %s\n\n%s\n\n", i.RecoveryKey, cmdutil.RecoveryKeyHelp)
+	case i.RecoveryKeyFile != "":
+		fmt.Fprintf(to, "The recovery key of this cluster is in %s. Move that file off this machine.\n\n%s\n\n", i.RecoveryKeyFile, cmdutil.RecoveryKeyHelp)
 	case i.LacksRecoveryKey:
 		fmt.Fprint(to, "The cluster needs a recovery key for its backups. None was made, because it would stay in this log.\n"+
 			"To make one, log in and run `ashlar cluster recovery-key`.\n\n")

@@ -154,9 +154,13 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 	var invited atomic.Pointer[invitation]
 	m.cfg.Invite = func(offer metaserver.Invitation) {
 		i := invitation{Invitation: offer, IsEncrypted: m.cfg.Keys.Root != nil}
-		lines := i.describe(byHand)
-		if !showsTokens {
-			lines = i.describeForJournal(m.cfg.Dir)
+		lines := i.describeForJournal(m.cfg.Dir)
+		if showsTokens {
+			err := i.saveRecoveryKey(cmd.Context(), findRecoveryKeyFolder(a, m.cfg.Dir))
+			if err != nil {
+				m.cfg.Logger.Warn("the recovery key could not be saved", "error", err)
+			}
+			lines = i.describe(byHand)
 		}
 		_, _ = fmt.Fprint(a.Out, lines)
 		if i.IsEncrypted && i.LacksRecoveryKey {
@@ -182,6 +186,13 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 	single := singleRole{Start: start, rootKey: m.rootKey, notify: m.notify, ledger: m.cfg.AdminListen, logger: logger, badHost: badHost}
 	return single.run(cmd, a, func(ctx context.Context, p *role.Process) error {
 		control.Handle(p.Control(), role.PathInvitation, func(context.Context, struct{}) (*invitation, error) { return invited.Load(), nil })
+		control.Handle(p.Control(), role.PathRecoveryKey, func(ctx context.Context, public []byte) (none struct{}, _ error) {
+			i := invited.Load()
+			if i == nil || !i.LacksRecoveryKey {
+				return none, protocol.Errorf(protocol.PreconditionFailed, "this start has made no new CA that lacks a recovery key")
+			}
+			return none, i.PutRecoveryKey(ctx, public)
+		})
 		return server.ServeMetaserver(ctx, p, &m.cfg, m.rootKey.WithCredential(a.Env))
 	})
 }

@@ -70,6 +70,9 @@ func ServiceCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if started.Offer != nil {
+				makeRecoveryKeyOfService(ctx, a, (*invitation)(started.Offer))
+			}
 			return printServiceStarted(a, started)
 		},
 	}
@@ -148,6 +151,19 @@ func makePathsAbsolute(names []string) []string {
 		}
 	}
 	return paths
+}
+
+// makeRecoveryKeyOfService does not fail the command, because the invitation says if the key is missing.
+func makeRecoveryKeyOfService(ctx context.Context, a *app.App, i *invitation) {
+	var err error
+	if mayPrintSecret(a, a.Out, false) {
+		err = i.showRecoveryKey(ctx)
+	} else {
+		err = i.saveRecoveryKey(ctx, service.SettingsFolder)
+	}
+	if err != nil {
+		a.Screen.Notef("ashlar: warning: no recovery key was made: %s", protocol.AsError(err).Detail)
+	}
 }
 
 func printServiceStarted(a *app.App, started service.Started) error {

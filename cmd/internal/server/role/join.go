@@ -89,8 +89,13 @@ func (p *Process) findMember() (monitor.Record, bool) {
 // PathInvitation is the command of package control that returns the *Invitation of this run of a metaserver, or nil.
 const PathInvitation = "/invitation"
 
+// PathRecoveryKey is the command of package control that passes a public key to PutRecoveryKey of that Invitation.
+const PathRecoveryKey = "/recovery-key"
+
 // Invitation is what a metaserver offers after it has started a new cluster.
 type Invitation struct {
 	metaserver.Invitation
 	IsEncrypted bool
+	// RecoveryKeyFile has the recovery key, if that could not be printed.
+	RecoveryKeyFile string
 }

@@ -48,10 +48,10 @@ func (s *roleService) listSockets() []string {
 }
 
 // ask sends a command to the running server with send, which is control.Call or control.Hold.
-func (s *roleService) ask(ctx context.Context, send func(context.Context, string, string, any, any) error, path string, response any) error {
+func (s *roleService) ask(ctx context.Context, send func(context.Context, string, string, any, any) error, path string, request, response any) error {
 	err := control.ErrNoServer
 	for _, socket := range s.listSockets() {
-		if err = send(ctx, socket, path, struct{}{}, response); !errors.Is(err, control.ErrNoServer) {
+		if err = send(ctx, socket, path, request, response); !errors.Is(err, control.ErrNoServer) {
 			break
 		}
 	}
@@ -62,7 +62,7 @@ func (s *roleService) ask(ctx context.Context, send func(context.Context, string
 func (s *roleService) read(ctx context.Context, path string, response any) error {
 	ctx, cancel := context.WithTimeout(ctx, maxReportWait)
 	defer cancel()
-	return s.ask(ctx, control.Call, path, response)
+	return s.ask(ctx, control.Call, path, struct{}{}, response)
 }
 
 // readFacts asks the running server what it knows of itself and of its cluster.
@@ -221,7 +221,7 @@ func (s *roleService) askToStop(ctx context.Context) error {
 	announced, withdraw := context.WithCancel(ctx)
 	timeout := time.AfterFunc(maxReportWait, withdraw)
 	var answer monitor.StopAnswer
-	err := s.ask(announced, control.Hold, monitor.PathStop, &answer)
+	err := s.ask(announced, control.Hold, monitor.PathStop, struct{}{}, &answer)
 	if timeout.Stop() && err == nil && !answer.MustWait() {
 		if answer.Why != "" {
 			s.app.Screen.Notef("ashlar: warning: %s restarts although the cluster needs it, because waiting cannot help: %s", s.unit, answer.Why)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/internal/server/monitor"
@@ -333,6 +334,12 @@ func (s *roleService) report(ctx context.Context) (Started, error) {
 	return started, nil
 }
 
+func (s *roleService) putRecoveryKey(ctx context.Context, public []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, maxInvitationWait)
+	defer cancel()
+	return s.ask(ctx, control.Call, role.PathRecoveryKey, public, &struct{}{})
+}
+
 // awaitInvitation returns what the metaserver of a new cluster offers to the other servers, or nil.
 func (s *roleService) awaitInvitation(ctx context.Context) *role.Invitation {
 	ctx, cancel := context.WithTimeout(ctx, maxInvitationWait)
@@ -340,6 +347,7 @@ func (s *roleService) awaitInvitation(ctx context.Context) *role.Invitation {
 	for {
 		var made *role.Invitation
 		if s.read(ctx, role.PathInvitation, &made) == nil && made != nil {
+			made.PutRecoveryKey = s.putRecoveryKey
 			return made
 		}
 		if !sleep.For(ctx, pollServiceEvery) {
