@@ -16,6 +16,7 @@
 //	POST /v1/touch           raise the versions of many blocks
 //	GET  /v1/inventory       what is here, in pages, in hash order
 //	POST /v1/disk/forget     a missing disk will not return
+//	POST /v1/new-certificate get a certificate for a new key
 //	POST /v1/disk/drain      move the blocks of a working disk to the other disks
 //	POST /v1/scrub           start, pause, resume or pace the verifying of all files
 //	GET, PUT /v1/metadata/0  which blocks are a backup of the metadata; also 1, 2

@@ -28,6 +28,7 @@ var Roles = trust.Table{
 	protocol.PathMetadata + "/": trust.Meta | trust.Admin,
 	protocol.PathDiskForget:     trust.Meta | trust.Admin,
 	protocol.PathDiskDrain:      trust.Meta | trust.Admin,
+	protocol.PathNewCertificate: trust.Meta | trust.Admin,
 	protocol.PathScrub:          trust.Meta | trust.Admin,
 
 	// Health checks usually have no certificate.

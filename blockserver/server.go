@@ -91,6 +91,8 @@ type Server struct {
 	known   atomic.Pointer[join.Servers]
 	joined  bool
 	doubted chan struct{}
+	// certifying keeps a renewal for the old key from overwriting the certificate for a new one.
+	certifying sync.Mutex
 	// certificateGuards has a guard for each certificate file.
 	certificateGuards hung.Guards
 	// moved wakes keepCertificate when the list of metaservers has changed.
@@ -396,6 +398,10 @@ func (s *Server) addRoutes() {
 		return &pb.ForgetDiskAnswer{}, s.ForgetDisk(ctx, q)
 	})
 	s.rpc.LimitBody(protocol.PathDiskForget, protocol.MaxMetaRequest)
+	rpc.Handle(s.rpc, protocol.PathNewCertificate, func(ctx context.Context, q *pb.NewCertificateRequest) (*pb.NewCertificateAnswer, error) {
+		return &pb.NewCertificateAnswer{}, s.replaceKey(ctx, q.GetJoinToken())
+	})
+	s.rpc.LimitBody(protocol.PathNewCertificate, protocol.MaxMetaRequest)
 	rpc.Handle(s.rpc, protocol.PathDiskDrain, func(ctx context.Context, q *pb.DrainDiskRequest) (*pb.DrainDiskAnswer, error) {
 		return &pb.DrainDiskAnswer{}, s.runMeasured("drain", func() error { return s.drainDisk(ctx, q) })
 	})

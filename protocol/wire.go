@@ -71,6 +71,8 @@ const (
 	PathStatus    = "/v1/status"
 	// PathDiskForget declares that a missing disk will not return; POST.
 	PathDiskForget = "/v1/disk/forget"
+	// PathNewCertificate makes a blockserver get a certificate for a new key; POST.
+	PathNewCertificate = "/v1/new-certificate"
 	// PathDiskDrain empties a working disk onto the node's other disks, and removes it; POST.
 	PathDiskDrain = "/v1/disk/drain"
 	// PathFirstLock tells a blockserver that the cluster has had object lock; POST.

@@ -23,6 +23,7 @@ func TestWireNamesGolden(t *testing.T) {
 		{PathInventory, "/v1/inventory"},
 		{PathStatus, "/v1/status"},
 		{PathDiskForget, "/v1/disk/forget"},
+		{PathNewCertificate, "/v1/new-certificate"},
 		{PathDiskDrain, "/v1/disk/drain"},
 		{PathLayout, "/v1/layout"},
 		{PathPrepare, "/v1/prepare"},

@@ -118,7 +118,7 @@ var rooms = []room{
 	{
 		program + "server/fleet",
 		withSDK(program+"app", program+"recovery/giveup", program+"report", program+"server/control", program+"server/diagnosis",
-			program+"server/disks", program+"server/monitor", program+"server/role"),
+			program+"server/disks", program+"server/monitor", program+"server/role", "metaserver/api/admin"),
 	},
 	{program + "server/ports", []string{"protocol"}},
 	{program + "server/aside", nil},

@@ -244,7 +244,7 @@ func (x DrainDiskRequest_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DrainDiskRequest_Action.Descriptor instead.
 func (DrainDiskRequest_Action) EnumDescriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{13, 0}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{15, 0}
 }
 
 // ScrubRequest changes how a blockserver verifies its files.
@@ -1317,6 +1317,87 @@ func (*ForgetDiskAnswer) Descriptor() ([]byte, []int) {
 	return file_wire_blockserver_proto_rawDescGZIP(), []int{12}
 }
 
+// NewCertificateRequest makes a blockserver exchange a join token for a certificate with a new key.
+type NewCertificateRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	JoinToken     string                 `protobuf:"bytes,1,opt,name=join_token,json=joinToken,proto3" json:"join_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NewCertificateRequest) Reset() {
+	*x = NewCertificateRequest{}
+	mi := &file_wire_blockserver_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NewCertificateRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NewCertificateRequest) ProtoMessage() {}
+
+func (x *NewCertificateRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_blockserver_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NewCertificateRequest.ProtoReflect.Descriptor instead.
+func (*NewCertificateRequest) Descriptor() ([]byte, []int) {
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *NewCertificateRequest) GetJoinToken() string {
+	if x != nil {
+		return x.JoinToken
+	}
+	return ""
+}
+
+type NewCertificateAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NewCertificateAnswer) Reset() {
+	*x = NewCertificateAnswer{}
+	mi := &file_wire_blockserver_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NewCertificateAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NewCertificateAnswer) ProtoMessage() {}
+
+func (x *NewCertificateAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_blockserver_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NewCertificateAnswer.ProtoReflect.Descriptor instead.
+func (*NewCertificateAnswer) Descriptor() ([]byte, []int) {
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{14}
+}
+
 // DrainDiskRequest takes one step of retiring a disk that works. Every step can be repeated.
 type DrainDiskRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1329,7 +1410,7 @@ type DrainDiskRequest struct {
 
 func (x *DrainDiskRequest) Reset() {
 	*x = DrainDiskRequest{}
-	mi := &file_wire_blockserver_proto_msgTypes[13]
+	mi := &file_wire_blockserver_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1341,7 +1422,7 @@ func (x *DrainDiskRequest) String() string {
 func (*DrainDiskRequest) ProtoMessage() {}
 
 func (x *DrainDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_blockserver_proto_msgTypes[13]
+	mi := &file_wire_blockserver_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1354,7 +1435,7 @@ func (x *DrainDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainDiskRequest.ProtoReflect.Descriptor instead.
 func (*DrainDiskRequest) Descriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{13}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DrainDiskRequest) GetDisk() []byte {
@@ -1379,7 +1460,7 @@ type DrainDiskAnswer struct {
 
 func (x *DrainDiskAnswer) Reset() {
 	*x = DrainDiskAnswer{}
-	mi := &file_wire_blockserver_proto_msgTypes[14]
+	mi := &file_wire_blockserver_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1391,7 +1472,7 @@ func (x *DrainDiskAnswer) String() string {
 func (*DrainDiskAnswer) ProtoMessage() {}
 
 func (x *DrainDiskAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_blockserver_proto_msgTypes[14]
+	mi := &file_wire_blockserver_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1404,7 +1485,7 @@ func (x *DrainDiskAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainDiskAnswer.ProtoReflect.Descriptor instead.
 func (*DrainDiskAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{14}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{16}
 }
 
 type BlockserverStatus struct {
@@ -1450,7 +1531,7 @@ type BlockserverStatus struct {
 
 func (x *BlockserverStatus) Reset() {
 	*x = BlockserverStatus{}
-	mi := &file_wire_blockserver_proto_msgTypes[15]
+	mi := &file_wire_blockserver_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1462,7 +1543,7 @@ func (x *BlockserverStatus) String() string {
 func (*BlockserverStatus) ProtoMessage() {}
 
 func (x *BlockserverStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_blockserver_proto_msgTypes[15]
+	mi := &file_wire_blockserver_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1475,7 +1556,7 @@ func (x *BlockserverStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockserverStatus.ProtoReflect.Descriptor instead.
 func (*BlockserverStatus) Descriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{15}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *BlockserverStatus) GetCluster() []byte {
@@ -1669,7 +1750,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_wire_blockserver_proto_msgTypes[16]
+	mi := &file_wire_blockserver_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1681,7 +1762,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_blockserver_proto_msgTypes[16]
+	mi := &file_wire_blockserver_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1694,7 +1775,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{16}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Order) GetId() uint64 {
@@ -1809,7 +1890,7 @@ type OrdersRequest struct {
 
 func (x *OrdersRequest) Reset() {
 	*x = OrdersRequest{}
-	mi := &file_wire_blockserver_proto_msgTypes[17]
+	mi := &file_wire_blockserver_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1821,7 +1902,7 @@ func (x *OrdersRequest) String() string {
 func (*OrdersRequest) ProtoMessage() {}
 
 func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_blockserver_proto_msgTypes[17]
+	mi := &file_wire_blockserver_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1834,7 +1915,7 @@ func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersRequest.ProtoReflect.Descriptor instead.
 func (*OrdersRequest) Descriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{17}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *OrdersRequest) GetGeneration() uint32 {
@@ -1920,7 +2001,7 @@ type OrderAnswer struct {
 
 func (x *OrderAnswer) Reset() {
 	*x = OrderAnswer{}
-	mi := &file_wire_blockserver_proto_msgTypes[18]
+	mi := &file_wire_blockserver_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1932,7 +2013,7 @@ func (x *OrderAnswer) String() string {
 func (*OrderAnswer) ProtoMessage() {}
 
 func (x *OrderAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_blockserver_proto_msgTypes[18]
+	mi := &file_wire_blockserver_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1945,7 +2026,7 @@ func (x *OrderAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderAnswer.ProtoReflect.Descriptor instead.
 func (*OrderAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{18}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *OrderAnswer) GetId() uint64 {
@@ -2018,7 +2099,7 @@ type OrdersAnswer struct {
 
 func (x *OrdersAnswer) Reset() {
 	*x = OrdersAnswer{}
-	mi := &file_wire_blockserver_proto_msgTypes[19]
+	mi := &file_wire_blockserver_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2030,7 +2111,7 @@ func (x *OrdersAnswer) String() string {
 func (*OrdersAnswer) ProtoMessage() {}
 
 func (x *OrdersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_blockserver_proto_msgTypes[19]
+	mi := &file_wire_blockserver_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2043,7 +2124,7 @@ func (x *OrdersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersAnswer.ProtoReflect.Descriptor instead.
 func (*OrdersAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{19}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *OrdersAnswer) GetAnswers() []*OrderAnswer {
@@ -2193,7 +2274,11 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x1f\n" +
 	"\vaccept_loss\x18\x02 \x01(\bR\n" +
 	"acceptLoss\"\x12\n" +
-	"\x10ForgetDiskAnswer\"\x8f\x01\n" +
+	"\x10ForgetDiskAnswer\"6\n" +
+	"\x15NewCertificateRequest\x12\x1d\n" +
+	"\n" +
+	"join_token\x18\x01 \x01(\tR\tjoinToken\"\x16\n" +
+	"\x14NewCertificateAnswer\"\x8f\x01\n" +
 	"\x10DrainDiskRequest\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12:\n" +
 	"\x06action\x18\x02 \x01(\x0e2\".ashlar.v1.DrainDiskRequest.ActionR\x06action\"+\n" +
@@ -2296,65 +2381,67 @@ func file_wire_blockserver_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_blockserver_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_wire_blockserver_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_wire_blockserver_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_wire_blockserver_proto_goTypes = []any{
-	(OrderKind)(0),               // 0: ashlar.v1.OrderKind
-	(ScrubRequest_Action)(0),     // 1: ashlar.v1.ScrubRequest.Action
-	(InventoryRequest_Kind)(0),   // 2: ashlar.v1.InventoryRequest.Kind
-	(DrainDiskRequest_Action)(0), // 3: ashlar.v1.DrainDiskRequest.Action
-	(*ScrubRequest)(nil),         // 4: ashlar.v1.ScrubRequest
-	(*ScrubAnswer)(nil),          // 5: ashlar.v1.ScrubAnswer
-	(*Ack)(nil),                  // 6: ashlar.v1.Ack
-	(*TouchRequest)(nil),         // 7: ashlar.v1.TouchRequest
-	(*TouchAnswer)(nil),          // 8: ashlar.v1.TouchAnswer
-	(*InventoryRequest)(nil),     // 9: ashlar.v1.InventoryRequest
-	(*InventoryItem)(nil),        // 10: ashlar.v1.InventoryItem
-	(*InventoryPage)(nil),        // 11: ashlar.v1.InventoryPage
-	(*DiskStatus)(nil),           // 12: ashlar.v1.DiskStatus
-	(*DiskDrain)(nil),            // 13: ashlar.v1.DiskDrain
-	(*DiskRoom)(nil),             // 14: ashlar.v1.DiskRoom
-	(*ForgetDiskRequest)(nil),    // 15: ashlar.v1.ForgetDiskRequest
-	(*ForgetDiskAnswer)(nil),     // 16: ashlar.v1.ForgetDiskAnswer
-	(*DrainDiskRequest)(nil),     // 17: ashlar.v1.DrainDiskRequest
-	(*DrainDiskAnswer)(nil),      // 18: ashlar.v1.DrainDiskAnswer
-	(*BlockserverStatus)(nil),    // 19: ashlar.v1.BlockserverStatus
-	(*Order)(nil),                // 20: ashlar.v1.Order
-	(*OrdersRequest)(nil),        // 21: ashlar.v1.OrdersRequest
-	(*OrderAnswer)(nil),          // 22: ashlar.v1.OrderAnswer
-	(*OrdersAnswer)(nil),         // 23: ashlar.v1.OrdersAnswer
-	(*Version)(nil),              // 24: ashlar.v1.Version
-	(*Scrub)(nil),                // 25: ashlar.v1.Scrub
-	(*FolderEncryption)(nil),     // 26: ashlar.v1.FolderEncryption
-	(*Link)(nil),                 // 27: ashlar.v1.Link
-	(*Recipe)(nil),               // 28: ashlar.v1.Recipe
-	(Outcome)(0),                 // 29: ashlar.v1.Outcome
+	(OrderKind)(0),                // 0: ashlar.v1.OrderKind
+	(ScrubRequest_Action)(0),      // 1: ashlar.v1.ScrubRequest.Action
+	(InventoryRequest_Kind)(0),    // 2: ashlar.v1.InventoryRequest.Kind
+	(DrainDiskRequest_Action)(0),  // 3: ashlar.v1.DrainDiskRequest.Action
+	(*ScrubRequest)(nil),          // 4: ashlar.v1.ScrubRequest
+	(*ScrubAnswer)(nil),           // 5: ashlar.v1.ScrubAnswer
+	(*Ack)(nil),                   // 6: ashlar.v1.Ack
+	(*TouchRequest)(nil),          // 7: ashlar.v1.TouchRequest
+	(*TouchAnswer)(nil),           // 8: ashlar.v1.TouchAnswer
+	(*InventoryRequest)(nil),      // 9: ashlar.v1.InventoryRequest
+	(*InventoryItem)(nil),         // 10: ashlar.v1.InventoryItem
+	(*InventoryPage)(nil),         // 11: ashlar.v1.InventoryPage
+	(*DiskStatus)(nil),            // 12: ashlar.v1.DiskStatus
+	(*DiskDrain)(nil),             // 13: ashlar.v1.DiskDrain
+	(*DiskRoom)(nil),              // 14: ashlar.v1.DiskRoom
+	(*ForgetDiskRequest)(nil),     // 15: ashlar.v1.ForgetDiskRequest
+	(*ForgetDiskAnswer)(nil),      // 16: ashlar.v1.ForgetDiskAnswer
+	(*NewCertificateRequest)(nil), // 17: ashlar.v1.NewCertificateRequest
+	(*NewCertificateAnswer)(nil),  // 18: ashlar.v1.NewCertificateAnswer
+	(*DrainDiskRequest)(nil),      // 19: ashlar.v1.DrainDiskRequest
+	(*DrainDiskAnswer)(nil),       // 20: ashlar.v1.DrainDiskAnswer
+	(*BlockserverStatus)(nil),     // 21: ashlar.v1.BlockserverStatus
+	(*Order)(nil),                 // 22: ashlar.v1.Order
+	(*OrdersRequest)(nil),         // 23: ashlar.v1.OrdersRequest
+	(*OrderAnswer)(nil),           // 24: ashlar.v1.OrderAnswer
+	(*OrdersAnswer)(nil),          // 25: ashlar.v1.OrdersAnswer
+	(*Version)(nil),               // 26: ashlar.v1.Version
+	(*Scrub)(nil),                 // 27: ashlar.v1.Scrub
+	(*FolderEncryption)(nil),      // 28: ashlar.v1.FolderEncryption
+	(*Link)(nil),                  // 29: ashlar.v1.Link
+	(*Recipe)(nil),                // 30: ashlar.v1.Recipe
+	(Outcome)(0),                  // 31: ashlar.v1.Outcome
 }
 var file_wire_blockserver_proto_depIdxs = []int32{
 	1,  // 0: ashlar.v1.ScrubRequest.action:type_name -> ashlar.v1.ScrubRequest.Action
-	24, // 1: ashlar.v1.Ack.version:type_name -> ashlar.v1.Version
-	24, // 2: ashlar.v1.TouchRequest.version:type_name -> ashlar.v1.Version
+	26, // 1: ashlar.v1.Ack.version:type_name -> ashlar.v1.Version
+	26, // 2: ashlar.v1.TouchRequest.version:type_name -> ashlar.v1.Version
 	6,  // 3: ashlar.v1.TouchAnswer.acks:type_name -> ashlar.v1.Ack
 	2,  // 4: ashlar.v1.InventoryRequest.kind:type_name -> ashlar.v1.InventoryRequest.Kind
-	24, // 5: ashlar.v1.InventoryItem.version:type_name -> ashlar.v1.Version
+	26, // 5: ashlar.v1.InventoryItem.version:type_name -> ashlar.v1.Version
 	10, // 6: ashlar.v1.InventoryPage.items:type_name -> ashlar.v1.InventoryItem
-	24, // 7: ashlar.v1.InventoryPage.unchanged_below:type_name -> ashlar.v1.Version
-	25, // 8: ashlar.v1.DiskStatus.scrub:type_name -> ashlar.v1.Scrub
-	26, // 9: ashlar.v1.DiskStatus.encryption:type_name -> ashlar.v1.FolderEncryption
+	26, // 7: ashlar.v1.InventoryPage.unchanged_below:type_name -> ashlar.v1.Version
+	27, // 8: ashlar.v1.DiskStatus.scrub:type_name -> ashlar.v1.Scrub
+	28, // 9: ashlar.v1.DiskStatus.encryption:type_name -> ashlar.v1.FolderEncryption
 	14, // 10: ashlar.v1.DiskStatus.room:type_name -> ashlar.v1.DiskRoom
 	13, // 11: ashlar.v1.DiskStatus.drain:type_name -> ashlar.v1.DiskDrain
 	3,  // 12: ashlar.v1.DrainDiskRequest.action:type_name -> ashlar.v1.DrainDiskRequest.Action
 	12, // 13: ashlar.v1.BlockserverStatus.disks:type_name -> ashlar.v1.DiskStatus
-	24, // 14: ashlar.v1.BlockserverStatus.highest_seen:type_name -> ashlar.v1.Version
-	24, // 15: ashlar.v1.BlockserverStatus.first_lock:type_name -> ashlar.v1.Version
-	27, // 16: ashlar.v1.BlockserverStatus.bad_links:type_name -> ashlar.v1.Link
+	26, // 14: ashlar.v1.BlockserverStatus.highest_seen:type_name -> ashlar.v1.Version
+	26, // 15: ashlar.v1.BlockserverStatus.first_lock:type_name -> ashlar.v1.Version
+	29, // 16: ashlar.v1.BlockserverStatus.bad_links:type_name -> ashlar.v1.Link
 	0,  // 17: ashlar.v1.Order.kind:type_name -> ashlar.v1.OrderKind
-	24, // 18: ashlar.v1.Order.version:type_name -> ashlar.v1.Version
-	28, // 19: ashlar.v1.Order.recipe:type_name -> ashlar.v1.Recipe
-	20, // 20: ashlar.v1.OrdersRequest.orders:type_name -> ashlar.v1.Order
-	29, // 21: ashlar.v1.OrderAnswer.outcome:type_name -> ashlar.v1.Outcome
+	26, // 18: ashlar.v1.Order.version:type_name -> ashlar.v1.Version
+	30, // 19: ashlar.v1.Order.recipe:type_name -> ashlar.v1.Recipe
+	22, // 20: ashlar.v1.OrdersRequest.orders:type_name -> ashlar.v1.Order
+	31, // 21: ashlar.v1.OrderAnswer.outcome:type_name -> ashlar.v1.Outcome
 	6,  // 22: ashlar.v1.OrderAnswer.ack:type_name -> ashlar.v1.Ack
-	28, // 23: ashlar.v1.OrderAnswer.surveyed:type_name -> ashlar.v1.Recipe
-	22, // 24: ashlar.v1.OrdersAnswer.answers:type_name -> ashlar.v1.OrderAnswer
+	30, // 23: ashlar.v1.OrderAnswer.surveyed:type_name -> ashlar.v1.Recipe
+	24, // 24: ashlar.v1.OrdersAnswer.answers:type_name -> ashlar.v1.OrderAnswer
 	25, // [25:25] is the sub-list for method output_type
 	25, // [25:25] is the sub-list for method input_type
 	25, // [25:25] is the sub-list for extension type_name
@@ -2377,7 +2464,7 @@ func file_wire_blockserver_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_blockserver_proto_rawDesc), len(file_wire_blockserver_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   20,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/server/fleet"
 	"github.com/ashlar/ashlar/internal/text/textfile"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -25,18 +26,25 @@ func CertificateCommand(a *app.App) *cobra.Command {
 
 func certificateRevokeCommand(a *app.App) *cobra.Command {
 	var force bool
+	var node string
 	cmd := &cobra.Command{
-		Use: "revoke (ID | FILE)", Short: "Revoke a stolen certificate permanently", Args: cobra.ExactArgs(1),
+		Use: "revoke (ID | FILE | --node N)", Short: "Revoke a stolen certificate permanently", Args: cobra.MaximumNArgs(1),
 		Long: "revoke invalidates a certificate, also on open connections. All servers refuse it some seconds later,\n" +
 			"and clients that are in use about half a minute later.\n\n" +
 			"Name its file, or its id: `ashlar audit` shows the ids of the certificates that have changed something,\n" +
 			"and metaservers log the id of each certificate that they issue. This also revokes all certificates that were\n" +
 			"renewed from it, and the join tokens that its holder has made.\n\n" +
-			"A blockserver whose certificate was stolen needs a new one: start it with --join and a new --token, from\n" +
-			"`ashlar token create --role block`. It keeps its blocks. A metaserver makes itself a new one. But an\n" +
+			"With --node, a running blockserver first gets a new certificate, so it goes on serving. Otherwise, start\n" +
+			"it with --join and a new --token. It keeps its blocks. A metaserver makes itself a new one. But an\n" +
 			"attacker with a copy of its folder can make new certificates too, so replace the CA then.",
-		Example: "  ashlar certificate revoke 0123456789abcdef0123456789abcdef\n  ashlar certificate revoke backup.pem",
+		Example: "  ashlar certificate revoke 0123456789abcdef0123456789abcdef\n  ashlar certificate revoke backup.pem\n  ashlar certificate revoke --node 4",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if hasNode := cmd.Flags().Changed("node"); hasNode == (len(args) == 1) {
+				return protocol.Errorf(protocol.InvalidArgument, "name either the id or file of a certificate, or --node N")
+			}
+			if len(args) == 0 {
+				return revokeCertificateOfNode(cmd.Context(), a, node)
+			}
 			id, err := findCertificate(args[0])
 			if err != nil {
 				return err
@@ -56,7 +64,16 @@ func certificateRevokeCommand(a *app.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "revoke an id that the audit log does not have")
+	cmd.Flags().StringVar(&node, "node", "", "`number`, address or machine of a running blockserver, which gets a new certificate")
 	return cmd
+}
+
+func revokeCertificateOfNode(ctx context.Context, a *app.App, name string) error {
+	node, err := fleet.FindNode(ctx, a, name)
+	if err != nil {
+		return err
+	}
+	return fleet.WithClient(ctx, a, func(ctx context.Context, c fleet.Client) error { return c.RevokeCertificate(ctx, node, protocol.ID{}) })
 }
 
 // checkCertificateKnown refuses an id that may be mistyped, because the stolen certificate would stay valid. The cluster

@@ -89,7 +89,8 @@ func diskForgetCommand(a *app.App) *cobra.Command {
 			"It is refused while the disk may hold the last copy of a block. It then counts the objects that\n" +
 			"need the disk, by bucket. --accept-loss forgets the disk anyway.\n\n" +
 			"Run it beside the running `ashlar server` or `ashlar blockserver`, and name the disk's folder. The\n" +
-			"server lets go of the disk, and takes an empty one in the same folder by itself.\n\n" +
+			"server lets go of the disk, and takes an empty one in the same folder by itself. With an operator's login,\n" +
+			"a blockserver also gets a new certificate, and the one on the old disk is revoked.\n\n" +
 			"With `ashlar server`, the id in the log also names a disk, and the command works even if the disk has\n" +
 			"cost the quorum. That server never uses the forgotten disk again, unless you empty it.\n\n" +
 			"From another machine, name the NODE and the DISK that `ashlar disk list` shows, or its first digits or PATH.\n" +
@@ -124,6 +125,7 @@ func diskForgetCommand(a *app.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				defer d.RevokeForgotten(ctx, node)
 				return show.Forgotten(disk)
 			})
 		},
@@ -161,7 +163,6 @@ func (a nodePrinter) Forgotten(disk report.Disk) error {
 	} else {
 		a.Screen.Notef("mount an empty disk for %s, and make the server's user its owner; the node then takes it by itself", text.SafeName(disk.Path))
 	}
-	a.Screen.Notef("the old disk keeps its data and the node's certificate; erase or destroy it. If somebody else may have it unencrypted, " +
-		"run `ashlar certificate revoke` with the ashlar-tls.pem of another disk, and restart the blockserver with a new --token")
+	a.Screen.Notef("the old disk keeps its data; erase or destroy it")
 	return nil
 }

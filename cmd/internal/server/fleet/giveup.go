@@ -63,7 +63,7 @@ func forgetAtBlockservers(ctx context.Context, a *app.App, q giveup.Request, oth
 	sockets := monitor.ListRunning(a.RoleMemories()...)
 	maps.DeleteFunc(sockets, func(name, _ string) bool { return !strings.HasPrefix(name, string(diagnosis.Blockserver)) })
 	for _, folder := range q.Disks {
-		var disk report.Disk
+		var disk role.Forgotten
 		err := otherwise
 		for _, socket := range sockets {
 			err = repeatWhileUnavailable(ctx, reopenTimeout, func() error {
@@ -76,9 +76,10 @@ func forgetAtBlockservers(ctx context.Context, a *app.App, q giveup.Request, oth
 		if err != nil {
 			return err
 		}
-		if err := show.Forgotten(disk); err != nil {
+		if err := show.Forgotten(disk.Disk); err != nil {
 			return err
 		}
+		revokeForgottenHere(ctx, a, disk)
 	}
 	return nil
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// PathForget is the command of package control that takes a ForgetRequest, and returns the report.Disk that a
-// blockserver has forgotten. The error is NotFound if the blockserver has no such folder. After Unavailable, the caller
+// PathForget is the command of package control that takes a ForgetRequest, and returns what a
+// blockserver has Forgotten. The error is NotFound if the blockserver has no such folder. After Unavailable, the caller
 // tries again.
 const PathForget = "/forget-disk"
 
@@ -23,10 +23,17 @@ type ForgetRequest struct {
 	AcceptLoss bool   `json:"accept_loss,omitempty"`
 }
 
+// Forgotten is a disk that a blockserver has given up.
+type Forgotten struct {
+	report.Disk
+	// Certificate is the id of the node's certificate on that disk, or zero if it has none.
+	Certificate protocol.ID `json:"certificate,omitzero"`
+}
+
 // HandleForget adds PathForget to the control socket of a blockserver.
 func (p *Process) HandleForget() { control.Handle(&p.control, PathForget, p.forgetDisk) }
 
-func (p *Process) forgetDisk(ctx context.Context, q ForgetRequest) (none report.Disk, err error) {
+func (p *Process) forgetDisk(ctx context.Context, q ForgetRequest) (none Forgotten, err error) {
 	isNamed := func(dir string) bool {
 		dir, err := filepath.Abs(dir)
 		return err == nil && (dir == q.Folder || filepath.Dir(dir) == q.Folder)
@@ -53,5 +60,5 @@ func (p *Process) forgetDisk(ctx context.Context, q ForgetRequest) (none report.
 			"nothing was done: the node knows of no disk in %s, so it may be forgotten already. If `ashlar disk list` shows a missing one, name its node and id", q.Folder)
 	}
 	err = now.block.ForgetDisk(ctx, &pb.ForgetDiskRequest{Disk: status.GetDisks()[at].GetDisk(), AcceptLoss: q.AcceptLoss})
-	return report.DisksOf(p.snapshot().Node, status)[at], err
+	return Forgotten{Disk: report.DisksOf(p.snapshot().Node, status)[at], Certificate: now.block.CertificateID()}, err
 }
