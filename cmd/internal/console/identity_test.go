@@ -60,7 +60,7 @@ func TestIdentities(t *testing.T) {
 	}
 
 	policy := create("policies", "keep", "document", keepPolicy).Expect(200, "Created the policy keep", "s3:DeleteObject")
-	create("groups", "staff", "allow", "all:docs\r\nread:photos/a \r\n", "attach", "keep").Expect(200, "all:docs")
+	create("groups", "staff", "allow", "all:docs\r\nliteral:read:photos/a \r\n", "attach", "keep").Expect(200, "all:docs")
 	role := create("roles", "ci", "trust", trustPolicy, "attach", "readonly", "max-session", "").Expect(200, ":role/ci", "1h")
 	user := create("users", "ann", "groups", " staff ", "description", "<script>a").Expect(200, "<script>a")
 	if strings.Contains(user.Body, "<script>a") {

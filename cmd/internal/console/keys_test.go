@@ -97,7 +97,7 @@ func TestKeys(t *testing.T) {
 	}
 	expectSignIn(t, key, 200)
 
-	edit := []string{"version", find(t, view, `name="version" value="(.*?)"`), "name", "app", "owner", "ashlar", "allow", "read:docs/a \r\n\r\nlist:photos\r\n", "policy", keyPolicy}
+	edit := []string{"version", find(t, view, `name="version" value="(.*?)"`), "name", "app", "owner", "ashlar", "allow", "literal:read:docs/a \r\n\r\nlist:photos\r\n", "policy", keyPolicy}
 	view = op.Post(address("edit"), edit...).Expect(200, "Saved the key app", "s3:GetObject")
 	if k := read(t, key.ID); !slices.Equal(k.Allow, []string{"read:docs/a ", "list:photos"}) || k.EndsUnixMs == 0 || k.Owner != "" {
 		t.Fatalf("after the edit, the key is %+v", k)

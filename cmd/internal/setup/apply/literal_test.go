@@ -62,27 +62,17 @@ var placesOfFields = map[string][]string{
 // fieldsOfMinutes say why a field takes 6m.
 var fieldsOfMinutes = map[string]string{"max-age": "no browser keeps a preflight for months"}
 
-// listFields returns the fields that the parser offers instead of an unknown one.
-func listFields(t *testing.T, place string) []string {
-	_, err := parse(fmt.Sprintf(place, "unknown: 1"))
-	_, choices, found := strings.Cut(fmt.Sprint(err), "the choices are ")
-	if !found {
-		t.Fatalf("%s: %v", place, err)
-	}
-	return strings.Split(choices, ", ")
-}
-
 func TestEveryFieldRefusesLoneMinutes(t *testing.T) {
 	w := startWorld(t)
 	checked := 0
-	for _, section := range listFields(t, "%s") {
+	for _, section := range fieldsIn(t, "zzzzzz: 1") {
 		if placesOfFields[section] == nil {
 			t.Errorf("the section %s is not checked", section)
 		}
 		for _, place := range placesOfFields[section] {
 			place = section + ": " + place
 			w.parse(fmt.Sprintf(place, ""))
-			for _, field := range listFields(t, place) {
+			for _, field := range fieldsIn(t, fmt.Sprintf(place, "zzzzzz: 1")) {
 				for _, form := range []string{"%s", "governance:%s", "every=%s,last=1"} {
 					write := func(period string) string { return fmt.Sprintf(place, field+`: "`+fmt.Sprintf(form, period)+`"`) }
 					_, ofPeriod := parse(write("0h6m"))
