@@ -87,7 +87,7 @@ func (s *site) prepare(b *bucket) {
 	}
 	// A fork and a promoted bucket have objects, and a name may have a trash. On the last release, the bucket is empty.
 	if !s.runsLastRelease {
-		settings = append(settings, acceptLess)
+		settings = append(settings, acceptLess, "--accept-no-undo")
 	}
 	s.run(append([]string{"bucket", "set", b.name}, settings...)...)
 }

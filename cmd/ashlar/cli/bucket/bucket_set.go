@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/cmd/internal/setup/apply"
 	"github.com/ashlar/ashlar/cmd/internal/setup/bucketsetting"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -57,13 +58,15 @@ func parseBucketFlags(a *app.App, cmd *cobra.Command, bucket string) (change cli
 
 func bucketSetCommand(a *app.App) *cobra.Command {
 	var ifVersion string
+	var acceptsNoUndo bool
 	var redundancy cmdutil.RedundancyFlags
 	cmd := &cobra.Command{
 		Use:   "set BUCKET",
 		Short: "Change the settings of a bucket",
 		Long: "set changes the settings that you give and keeps the others.\n\n" +
 			"--trash sets how long the bucket keeps objects that are deleted or overwritten from now on.\n" +
-			"Objects that are already in the trash keep their date; `ashlar trash empty` deletes them earlier.\n\n" +
+			"Objects that are already in the trash keep their date; `ashlar trash empty` deletes them earlier.\n" +
+			"Without the trash, they can only be undeleted one by one, so off then needs --accept-no-undo.\n\n" +
 			"--copies gives each block that many copies, on different blockservers. A block that several objects\n" +
 			"share gets the highest number that any of them asks for.\n\n" +
 			"--code 6+3 stores stripes of 6 data shards and 3 parity shards: 1.5 times their size, and any 3 nodes may\n" +
@@ -123,6 +126,11 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 				if err != nil || redundancy.DryRun {
 					return err
 				}
+				if !acceptsNoUndo {
+					if err := refuseEndOfUndo(cmd.Context(), c, cmdutil.BucketArgument(args), change); err != nil {
+						return err
+					}
+				}
 				replaced := apply.ReadReplaced(cmd.Context(), c, cmdutil.BucketArgument(args), change)
 				b, err := c.SetBucket(cmd.Context(), cmdutil.BucketArgument(args), change, conditions...)
 				if err != nil {
@@ -137,6 +145,7 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 	}
 	bindBucketFlags(cmd)
 	redundancy.Bind(cmd)
+	cmd.Flags().BoolVar(&acceptsNoUndo, "accept-no-undo", false, "turn off a trash that has objects, although that ends undo and restore from it")
 	cmd.Flags().StringVar(&ifVersion, "if-version", "", "only if the settings still have this `version`, as bucket show prints it; 0.0 if it prints none")
 	return cmd
 }
@@ -158,6 +167,24 @@ func refuseUnknownBucket(ctx context.Context, c *client.Client, bucket string) e
 		return nil
 	}
 	return protocol.Errorf(protocol.NotFound, "there is no bucket %s, and `ashlar bucket create` takes the same flags for a new one%s", bucket, question)
+}
+
+// refuseEndOfUndo refuses to turn off a trash that has objects.
+func refuseEndOfUndo(ctx context.Context, c *client.Client, bucket string, change client.BucketChange) error {
+	if change.TrashKeep == nil || *change.TrashKeep > 0 {
+		return nil
+	}
+	b, err := c.Bucket(ctx, bucket)
+	if err != nil || b.TrashKeep == 0 {
+		return err
+	}
+	used, err := c.Usage(ctx, bucket)
+	if err != nil || used.Trash.Objects == 0 {
+		return err
+	}
+	return protocol.Errorf(protocol.PreconditionFailed,
+		"the trash of bucket %s has %s; with the trash off, they can only be undeleted one by one, and the next overwrite, delete or change of tags ends `ashlar undo` and restores from it for good; to turn it off anyway, add --accept-no-undo",
+		bucket, text.Count(uint64(used.Trash.Objects), "object"))
 }
 
 func refuseNoChange() error {
