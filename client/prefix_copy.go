@@ -32,6 +32,8 @@ type PrefixCopy struct {
 	// Restore is set for a job of RestorePrefix or UndoPrefix. Deleted counts the objects that it has deleted.
 	Restore *Restore `json:"restore,omitempty"`
 	Deleted uint64   `json:"deleted,omitempty"`
+	// Noncurrent counts the noncurrent versions whose tags or ACL such a job has changed.
+	Noncurrent uint64 `json:"noncurrent,omitempty"`
 	// BucketReturn is set if the job restores a point in time before its bucket was deleted.
 	BucketReturn *BucketReturn `json:"bucket_return,omitempty"`
 	// Undo is set for a job of UndoPrefix.
@@ -58,7 +60,8 @@ func (f CopyFailure) Err() error {
 	case protocol.Unauthorized:
 		return protocol.Errorf(f.Kind, "a policy denies storing it with the encryption that it has; copy it with an S3 client, which can change that")
 	case protocol.BeyondHorizon:
-		return protocol.Errorf(f.Kind, "its tags and ACL of that time are not kept, so it has later ones; check them with `ashlar stat`")
+		return protocol.Errorf(f.Kind,
+			"its tags and ACL of that time, or those of a noncurrent version, are not kept; check them with `ashlar stat`, and list such versions with --dry-run")
 	case protocol.QuotaExceeded:
 		return protocol.Errorf(f.Kind,
 			"it does not fit into the quota of the target's bucket or owner; `ashlar du BUCKET` and `ashlar limit list` show the usage")
@@ -144,6 +147,7 @@ func prefixCopyFromWire(c *pb.PrefixCopy) *PrefixCopy {
 		ToBucket: c.GetToBucket(), ToPrefix: c.GetToPrefix(), Moves: c.GetMoves(), Skipped: c.GetSkipped(), Failed: c.GetFailed(),
 		Pending: int(c.GetPending()), Waits: c.GetWaits(), At: pbversion.From(c.GetAt()), Lapsed: c.GetLapsed(), Deleted: c.GetDeleted(),
 		BucketReturn: bucketReturnFromWire(c.GetBucketReturn()),
+		Noncurrent:   c.GetNoncurrent(),
 		LeftOut:      leftOutFromWire(c.GetLeftOut()),
 		Undo:         UndoJobFromWire(c.GetUndo()),
 		Fork:         forkJobFromWire(c.GetFork()),

@@ -170,16 +170,36 @@ func (s *copyStep) restoresInPlace(source, old *record.Object) bool {
 }
 
 func (s *copyStep) restoreInPlace(v *Stored, source *record.Object, at *pb.Attributes) {
-	to, had := s.job.Copy, ownAttributes(v.Object)
+	to := s.job.Copy
 	if to.Undo == nil && VersionFromPB(s.job.Upto).Less(VersionFromPB(v.AttributesChanged)) {
 		s.job.Kept++
 		return
 	}
-	change := &pb.AttributeChange{ReplaceTags: !proto.Equal(had.GetTags(), at.GetTags()), ReplaceAcl: !proto.Equal(had.GetAcl(), at.GetAcl())}
-	s.storeAttributes(v, at, change, true)
+	s.changeInPlace(v, at)
 	to.LeftOut = s.countLeftOut(to.LeftOut, ownAttributes(source), nil, v.Object)
-	s.retagged = append(s.retagged, &pb.AuditObject{Name: v.Name, Version: v.Version})
 	s.bytes += len(v.Name) + v.SizeVT()
 	s.job.Objects++
 	s.job.Bytes += source.Size
+}
+
+func (s *copyStep) changeInPlace(v *Stored, at *pb.Attributes) {
+	had := ownAttributes(v.Object)
+	change := &pb.AttributeChange{ReplaceTags: !proto.Equal(had.GetTags(), at.GetTags()), ReplaceAcl: !proto.Equal(had.GetAcl(), at.GetAcl())}
+	s.storeAttributes(v, at, change, true)
+	line := &pb.AuditObject{Name: v.Name, Version: v.Version}
+	if v.Area == AreaHistory {
+		line.VersionId = VersionID(v.Object)
+	}
+	s.retagged = append(s.retagged, line)
+}
+
+// chooseAttributes returns the attributes that the job gives its target. old is the present target, or nil. BlockPublicAcls
+// refuses new grants, so it leaves alone an ACL that stays on the same version.
+func (s *copyStep) chooseAttributes(source, old *record.Object) *pb.Attributes {
+	at := s.attributesOfTarget(source)
+	isInPlace := s.level() >= attributeHistoryLevel && s.restoresInPlace(source, old)
+	if isInPlace && proto.Equal(at.GetAcl(), ownAttributes(old).GetAcl()) {
+		return at
+	}
+	return s.withoutBlockedGrants(s.job.Copy.ToBucket, at)
 }

@@ -41,7 +41,13 @@ func (u *undoTest) runJob(c *record.Command) *pb.PrefixJobInfo {
 // wantAttributes compares what a lookup shows with a text such as "a=1 b=2 acl". at is nil for the present.
 func (u *undoTest) wantAttributes(bucket, name string, at *pb.Version, want string) {
 	u.tb.Helper()
-	answer, err := state.LookupObject(u.table, &pb.LookupRequest{Bucket: bucket, Name: name, At: at, StatOnly: true})
+	u.wantLookup(&pb.LookupRequest{Bucket: bucket, Name: name, At: at}, want)
+}
+
+func (u *undoTest) wantLookup(q *pb.LookupRequest, want string) {
+	u.tb.Helper()
+	q.StatOnly = true
+	answer, err := state.LookupObject(u.table, q)
 	var words []string
 	for _, tag := range answer.GetObject().GetAttributes().GetTags().GetTags() {
 		words = append(words, tag.Key+"="+tag.Value)
@@ -50,7 +56,7 @@ func (u *undoTest) wantAttributes(bucket, name string, at *pb.Version, want stri
 		words = append(words, "acl")
 	}
 	if got := strings.Join(words, " "); got != want || err != nil {
-		u.tb.Fatalf("%s/%s at %v has %q, not %q: %v", bucket, name, at, got, want, err)
+		u.tb.Fatalf("%v gives %q, not %q: %v", q, got, want, err)
 	}
 }
 

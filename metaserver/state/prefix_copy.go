@@ -141,6 +141,9 @@ func (s *copyStep) run() *record.PrefixStepResult {
 	budget, objects := s.budget, s.job.Objects
 	s.continuePending()
 	done := s.beginNextObjects() && s.job.Copy.Pending == 0 && (s.job.Copy.Fork == nil || s.hasRoom(rowsOfForkEnd))
+	if done {
+		done = s.restoreNoncurrent()
+	}
 	worked := s.budget < budget
 	waits := !worked && s.lacking
 	if !worked && !done && waits == s.job.Copy.Waits {

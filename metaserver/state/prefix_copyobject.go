@@ -54,7 +54,7 @@ func (s *copyStep) copyObject(p pendingCopy, source *record.Object) (finished bo
 	}
 	key := keyObject(to.ToBucket, name)
 	old := s.findObject(key)
-	attributes := s.withoutBlockedGrants(to.ToBucket, s.attributesOfTarget(source))
+	attributes := s.chooseAttributes(source, old)
 	table := s.findPartTable(source, &pb.ObjectVersion{Bucket: cmp.Or(to.PastBucket, s.job.Bucket), Name: p.name}, to.ToBucket, name)
 	release, hasRoom := s.promiseRows(table)
 	defer release()

@@ -193,7 +193,7 @@ func (c *precheck) tryObject(n named) error {
 		return nil
 	}
 	p := pendingCopy{n.name, &record.PendingCopy{}}
-	attributes := c.withoutBlockedGrants(to.ToBucket, c.attributesOfTarget(n.object))
+	attributes := c.chooseAttributes(n.object, old)
 	if same, _ := c.compareTarget(p, n.object, old, attributes); same || c.restoresInPlace(n.object, old) {
 		return nil
 	}

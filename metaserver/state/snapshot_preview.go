@@ -31,7 +31,7 @@ func PreviewRestore(r Reader, q *pb.RestorePreviewRequest, nowUnixMs int64, budg
 		if s.budget <= 0 || s.bytes >= maxPrefixStepBytes || !s.previewName(p, named{name, past, current}, walk, answer) {
 			walked, err := p.Walk.MarshalVT()
 			s.noteError(err)
-			answer.Next = &pb.RestoreCursor{Name: done, Comparing: current.GetVersion(), EqualBytes: p.Same, Walk: walked}
+			answer.Next = &pb.RestoreCursor{Name: done, Comparing: current.GetVersion(), EqualBytes: p.Same, Walk: walked, Noncurrent: q.After.GetNoncurrent()}
 			return false
 		}
 		done = name
@@ -39,6 +39,11 @@ func PreviewRestore(r Reader, q *pb.RestorePreviewRequest, nowUnixMs int64, budg
 		s.bytes += len(name) + past.SizeVT() + current.SizeVT()
 		return true
 	})
+	if err == nil && answer.Next == nil {
+		if cursor, last := s.previewNoncurrent(q.After.GetNoncurrent(), answer); !last {
+			answer.Next = &pb.RestoreCursor{Name: done, Noncurrent: cursor}
+		}
+	}
 	return answer, cmp.Or(err, s.err)
 }
 
@@ -87,7 +92,7 @@ func (s *copyStep) previewName(p pendingCopy, n named, walk *record.UndoWalk, an
 func (s *copyStep) previewObject(p pendingCopy, past, current *record.Object, answer *pb.RestorePreviewAnswer) (finished bool) {
 	action, shown := pb.RestoreStep_DELETE, cmp.Or(past, current)
 	if past != nil {
-		result := &record.Object{Attributes: s.withoutBlockedGrants(s.job.Bucket, s.attributesOfTarget(past))}
+		result := &record.Object{Attributes: s.chooseAttributes(past, current)}
 		switch same, known := s.compareTarget(p, past, current, result.Attributes); {
 		case !known:
 			return false

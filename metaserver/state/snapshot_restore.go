@@ -142,7 +142,8 @@ func (a *applier) hasSources(job *record.PrefixJob) bool {
 		return a.hasRows(keyObject(job.Bucket, job.Prefix))
 	}
 	page, _ := a.readNextPast(job, 1)
-	return len(page) > 0
+	noncurrent := a.keyOfNoncurrent(job)
+	return len(page) > 0 || noncurrent != nil && a.hasRows(noncurrent)
 }
 
 // hasLostItsPast reports whether a job's point in time is no longer readable: the trash no longer covers it, or the

@@ -173,6 +173,11 @@ func (u *undoTest) finish(job *pb.Version, count uint32) (*pb.PrefixJobInfo, int
 // preview returns the steps of an undo in docs, as in "a RESTORE, b STAYS CHANGED_BY_OTHER".
 func (u *undoTest) preview(at *pb.Version, who ...string) string {
 	u.tb.Helper()
+	return u.previewSteps(at, who, (*pb.RestorePreviewAnswer).GetSteps)
+}
+
+func (u *undoTest) previewSteps(at *pb.Version, who []string, list func(*pb.RestorePreviewAnswer) []*pb.RestoreStep) string {
+	u.tb.Helper()
 	var steps []string
 	q := &pb.RestorePreviewRequest{Bucket: "docs", At: at, Who: who}
 	for range 100_000 {
@@ -180,7 +185,7 @@ func (u *undoTest) preview(at *pb.Version, who ...string) string {
 		if err != nil {
 			u.tb.Fatal(err)
 		}
-		for _, s := range page.Steps {
+		for _, s := range list(page) {
 			steps = append(steps, strings.TrimSuffix(fmt.Sprint(s.Name, " ", s.Action, " ", s.Reason), " NONE"))
 		}
 		if q.After = page.Next; q.After == nil {
@@ -198,9 +203,11 @@ func (u *undoTest) undo(at *pb.Version, steps string, who ...string) *pb.PrefixJ
 		u.tb.Fatalf("the preview is %q, not %q", got, steps)
 	}
 	j, _ := u.finish(u.send("operator", undoCommand("docs", "", at, who...)).Version, 2)
+	noncurrent := u.previewNoncurrent(at, who...)
 	count := func(word string) uint64 { return uint64(strings.Count(steps, word)) }
 	got := []uint64{j.Objects + j.Copy.Failed, j.Copy.Deleted, j.Copy.Undo.Stayed, j.Copy.Undo.Lost, j.Copy.Undo.Retagged}
 	want := []uint64{count("RESTORE"), count("DELETE"), count("BY_OTHER"), count("VERSION_GONE"), count(" ATTRIBUTES")}
+	want[4] += uint64(strings.Count(noncurrent, " ATTRIBUTES"))
 	if j.State != "done" || fmt.Sprint(got) != fmt.Sprint(want) {
 		u.tb.Fatalf("the job is %v after the preview %q", j, steps)
 	}

@@ -30,7 +30,7 @@ const (
 	RestoreStep_RESTORE   RestoreStep_Action = 1
 	// Unless the restore keeps new objects.
 	RestoreStep_DELETE RestoreStep_Action = 2
-	// Only in an undo.
+	// Only in an undo, or for a noncurrent version.
 	RestoreStep_STAYS RestoreStep_Action = 3
 )
 
@@ -417,7 +417,9 @@ type PrefixCopy struct {
 	// Set if the job fills a fork.
 	Fork *ForkJob `protobuf:"bytes,470,opt,name=fork,proto3" json:"fork,omitempty"`
 	// Set if the restore is an undo.
-	Undo          *UndoJob `protobuf:"bytes,1400,opt,name=undo,proto3" json:"undo,omitempty"`
+	Undo *UndoJob `protobuf:"bytes,1400,opt,name=undo,proto3" json:"undo,omitempty"`
+	// From feature level 11 on: the noncurrent versions whose tags or ACL a restore or an undo has changed.
+	Noncurrent    uint64 `protobuf:"varint,1450,opt,name=noncurrent,proto3" json:"noncurrent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -569,6 +571,13 @@ func (x *PrefixCopy) GetUndo() *UndoJob {
 		return x.Undo
 	}
 	return nil
+}
+
+func (x *PrefixCopy) GetNoncurrent() uint64 {
+	if x != nil {
+		return x.Noncurrent
+	}
+	return 0
 }
 
 // ForkJob is what only the job of a fork has.
@@ -1296,7 +1305,9 @@ type RestoreCursor struct {
 	Comparing  *Version `protobuf:"bytes,2,opt,name=comparing,proto3" json:"comparing,omitempty"`
 	EqualBytes uint64   `protobuf:"varint,3,opt,name=equal_bytes,json=equalBytes,proto3" json:"equal_bytes,omitempty"`
 	// A page of an undo can also end in the history of a name.
-	Walk          []byte `protobuf:"bytes,1400,opt,name=walk,proto3" json:"walk,omitempty"`
+	Walk []byte `protobuf:"bytes,1400,opt,name=walk,proto3" json:"walk,omitempty"`
+	// After the last name: the place among the noncurrent versions.
+	Noncurrent    []byte `protobuf:"bytes,1450,opt,name=noncurrent,proto3" json:"noncurrent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1359,6 +1370,13 @@ func (x *RestoreCursor) GetWalk() []byte {
 	return nil
 }
 
+func (x *RestoreCursor) GetNoncurrent() []byte {
+	if x != nil {
+		return x.Noncurrent
+	}
+	return nil
+}
+
 type RestorePreviewAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// By name. There may be none although more follow.
@@ -1367,7 +1385,9 @@ type RestorePreviewAnswer struct {
 	// Set if more follows.
 	Next *RestoreCursor `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
 	// Only of an undo. It counts the names of this page.
-	Undo          *UndoJob `protobuf:"bytes,1400,opt,name=undo,proto3" json:"undo,omitempty"`
+	Undo *UndoJob `protobuf:"bytes,1400,opt,name=undo,proto3" json:"undo,omitempty"`
+	// After the last name: the noncurrent versions that get other tags or another ACL, or that should and cannot.
+	Noncurrent    []*RestoreStep `protobuf:"bytes,1450,rep,name=noncurrent,proto3" json:"noncurrent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1430,6 +1450,13 @@ func (x *RestorePreviewAnswer) GetUndo() *UndoJob {
 	return nil
 }
 
+func (x *RestorePreviewAnswer) GetNoncurrent() []*RestoreStep {
+	if x != nil {
+		return x.Noncurrent
+	}
+	return nil
+}
+
 // RestoreStep is what a restore does with one name.
 type RestoreStep struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -1440,7 +1467,9 @@ type RestoreStep struct {
 	ModifiedUnixMs int64              `protobuf:"varint,4,opt,name=modified_unix_ms,json=modifiedUnixMs,proto3" json:"modified_unix_ms,omitempty"`
 	Reason         RestoreStep_Reason `protobuf:"varint,1400,opt,name=reason,proto3,enum=ashlar.v1.RestoreStep_Reason" json:"reason,omitempty"`
 	// With MOVED_HERE: BUCKET/NAME, or only the bucket if that is another one.
-	MovedFrom     string `protobuf:"bytes,1450,opt,name=moved_from,json=movedFrom,proto3" json:"moved_from,omitempty"`
+	MovedFrom string `protobuf:"bytes,1450,opt,name=moved_from,json=movedFrom,proto3" json:"moved_from,omitempty"`
+	// Only for a noncurrent version.
+	VersionId     string `protobuf:"bytes,1451,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1513,6 +1542,13 @@ func (x *RestoreStep) GetReason() RestoreStep_Reason {
 func (x *RestoreStep) GetMovedFrom() string {
 	if x != nil {
 		return x.MovedFrom
+	}
+	return ""
+}
+
+func (x *RestoreStep) GetVersionId() string {
+	if x != nil {
+		return x.VersionId
 	}
 	return ""
 }
@@ -1822,7 +1858,7 @@ const file_wire_prefix_proto_rawDesc = "" +
 	"\tto_prefix\x18\x05 \x01(\tR\btoPrefix\x12\x14\n" +
 	"\x05moves\x18\x06 \x01(\bR\x05moves\"8\n" +
 	"\x10CopyPrefixAnswer\x12$\n" +
-	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\"\xd8\x04\n" +
+	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\"\xf9\x04\n" +
 	"\n" +
 	"PrefixCopy\x12\x1b\n" +
 	"\tto_bucket\x18\x01 \x01(\tR\btoBucket\x12\x1b\n" +
@@ -1843,7 +1879,10 @@ const file_wire_prefix_proto_rawDesc = "" +
 	"\rbucket_return\x18\xdc\x01 \x01(\v2\x17.ashlar.v1.BucketReturnR\fbucketReturn\x12'\n" +
 	"\x04fork\x18\xd6\x03 \x01(\v2\x12.ashlar.v1.ForkJobR\x04fork\x12'\n" +
 	"\x04undo\x18\xf8\n" +
-	" \x01(\v2\x12.ashlar.v1.UndoJobR\x04undo\"8\n" +
+	" \x01(\v2\x12.ashlar.v1.UndoJobR\x04undo\x12\x1f\n" +
+	"\n" +
+	"noncurrent\x18\xaa\v \x01(\x04R\n" +
+	"noncurrent\"8\n" +
 	"\aForkJob\x12\x17\n" +
 	"\aof_past\x18\x01 \x01(\bR\x06ofPast\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x04R\x05total\"\x82\x01\n" +
@@ -1900,20 +1939,26 @@ const file_wire_prefix_proto_rawDesc = "" +
 	"\x03who\x18\xf8\n" +
 	" \x03(\tR\x03who\x12\x1c\n" +
 	"\tany_owner\x18\xf9\n" +
-	" \x01(\bR\banyOwner\"\x8b\x01\n" +
+	" \x01(\bR\banyOwner\"\xac\x01\n" +
 	"\rRestoreCursor\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
 	"\tcomparing\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\tcomparing\x12\x1f\n" +
 	"\vequal_bytes\x18\x03 \x01(\x04R\n" +
 	"equalBytes\x12\x13\n" +
 	"\x04walk\x18\xf8\n" +
-	" \x01(\fR\x04walk\"\xca\x01\n" +
+	" \x01(\fR\x04walk\x12\x1f\n" +
+	"\n" +
+	"noncurrent\x18\xaa\v \x01(\fR\n" +
+	"noncurrent\"\x83\x02\n" +
 	"\x14RestorePreviewAnswer\x12,\n" +
 	"\x05steps\x18\x01 \x03(\v2\x16.ashlar.v1.RestoreStepR\x05steps\x12-\n" +
 	"\bleft_out\x18\x02 \x01(\v2\x12.ashlar.v1.LeftOutR\aleftOut\x12,\n" +
 	"\x04next\x18\x03 \x01(\v2\x18.ashlar.v1.RestoreCursorR\x04next\x12'\n" +
 	"\x04undo\x18\xf8\n" +
-	" \x01(\v2\x12.ashlar.v1.UndoJobR\x04undo\"\xc6\x03\n" +
+	" \x01(\v2\x12.ashlar.v1.UndoJobR\x04undo\x127\n" +
+	"\n" +
+	"noncurrent\x18\xaa\v \x03(\v2\x16.ashlar.v1.RestoreStepR\n" +
+	"noncurrent\"\xe6\x03\n" +
 	"\vRestoreStep\x125\n" +
 	"\x06action\x18\x01 \x01(\x0e2\x1d.ashlar.v1.RestoreStep.ActionR\x06action\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -1922,7 +1967,9 @@ const file_wire_prefix_proto_rawDesc = "" +
 	"\x06reason\x18\xf8\n" +
 	" \x01(\x0e2\x1d.ashlar.v1.RestoreStep.ReasonR\x06reason\x12\x1e\n" +
 	"\n" +
-	"moved_from\x18\xaa\v \x01(\tR\tmovedFrom\";\n" +
+	"moved_from\x18\xaa\v \x01(\tR\tmovedFrom\x12\x1e\n" +
+	"\n" +
+	"version_id\x18\xab\v \x01(\tR\tversionId\";\n" +
 	"\x06Action\x12\r\n" +
 	"\tUNCHANGED\x10\x00\x12\v\n" +
 	"\aRESTORE\x10\x01\x12\n" +
@@ -2034,22 +2081,23 @@ var file_wire_prefix_proto_depIdxs = []int32{
 	8,  // 23: ashlar.v1.RestorePreviewAnswer.left_out:type_name -> ashlar.v1.LeftOut
 	17, // 24: ashlar.v1.RestorePreviewAnswer.next:type_name -> ashlar.v1.RestoreCursor
 	27, // 25: ashlar.v1.RestorePreviewAnswer.undo:type_name -> ashlar.v1.UndoJob
-	0,  // 26: ashlar.v1.RestoreStep.action:type_name -> ashlar.v1.RestoreStep.Action
-	1,  // 27: ashlar.v1.RestoreStep.reason:type_name -> ashlar.v1.RestoreStep.Reason
-	25, // 28: ashlar.v1.PrefixCheckRequest.at:type_name -> ashlar.v1.Version
-	26, // 29: ashlar.v1.PrefixCheckRequest.restore:type_name -> ashlar.v1.Restore
-	22, // 30: ashlar.v1.PrefixCheckRequest.after:type_name -> ashlar.v1.PrefixCheckCursor
-	28, // 31: ashlar.v1.PrefixCheckRequest.fork:type_name -> ashlar.v1.BucketForkRequest
-	22, // 32: ashlar.v1.PrefixCheckAnswer.next:type_name -> ashlar.v1.PrefixCheckCursor
-	23, // 33: ashlar.v1.PrefixCheckCursor.bucket:type_name -> ashlar.v1.UsageGrowth
-	23, // 34: ashlar.v1.PrefixCheckCursor.owner:type_name -> ashlar.v1.UsageGrowth
-	29, // 35: ashlar.v1.UsageGrowth.sum:type_name -> ashlar.v1.Amount
-	29, // 36: ashlar.v1.UsageGrowth.peak:type_name -> ashlar.v1.Amount
-	37, // [37:37] is the sub-list for method output_type
-	37, // [37:37] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	19, // 26: ashlar.v1.RestorePreviewAnswer.noncurrent:type_name -> ashlar.v1.RestoreStep
+	0,  // 27: ashlar.v1.RestoreStep.action:type_name -> ashlar.v1.RestoreStep.Action
+	1,  // 28: ashlar.v1.RestoreStep.reason:type_name -> ashlar.v1.RestoreStep.Reason
+	25, // 29: ashlar.v1.PrefixCheckRequest.at:type_name -> ashlar.v1.Version
+	26, // 30: ashlar.v1.PrefixCheckRequest.restore:type_name -> ashlar.v1.Restore
+	22, // 31: ashlar.v1.PrefixCheckRequest.after:type_name -> ashlar.v1.PrefixCheckCursor
+	28, // 32: ashlar.v1.PrefixCheckRequest.fork:type_name -> ashlar.v1.BucketForkRequest
+	22, // 33: ashlar.v1.PrefixCheckAnswer.next:type_name -> ashlar.v1.PrefixCheckCursor
+	23, // 34: ashlar.v1.PrefixCheckCursor.bucket:type_name -> ashlar.v1.UsageGrowth
+	23, // 35: ashlar.v1.PrefixCheckCursor.owner:type_name -> ashlar.v1.UsageGrowth
+	29, // 36: ashlar.v1.UsageGrowth.sum:type_name -> ashlar.v1.Amount
+	29, // 37: ashlar.v1.UsageGrowth.peak:type_name -> ashlar.v1.Amount
+	38, // [38:38] is the sub-list for method output_type
+	38, // [38:38] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_wire_prefix_proto_init() }

@@ -272,6 +272,13 @@ func (m *PrefixCopy) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Noncurrent != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Noncurrent))
+		i--
+		dAtA[i] = 0x5a
+		i--
+		dAtA[i] = 0xd0
+	}
 	if m.Undo != nil {
 		size, err := m.Undo.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -1112,6 +1119,15 @@ func (m *RestoreCursor) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.Noncurrent) > 0 {
+		i -= len(m.Noncurrent)
+		copy(dAtA[i:], m.Noncurrent)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Noncurrent)))
+		i--
+		dAtA[i] = 0x5a
+		i--
+		dAtA[i] = 0xd2
+	}
 	if len(m.Walk) > 0 {
 		i -= len(m.Walk)
 		copy(dAtA[i:], m.Walk)
@@ -1175,6 +1191,20 @@ func (m *RestorePreviewAnswer) MarshalToSizedBufferVT(dAtA []byte) (int, error) 
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if len(m.Noncurrent) > 0 {
+		for iNdEx := len(m.Noncurrent) - 1; iNdEx >= 0; iNdEx-- {
+			size, err := m.Noncurrent[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+			i--
+			dAtA[i] = 0x5a
+			i--
+			dAtA[i] = 0xd2
+		}
 	}
 	if m.Undo != nil {
 		size, err := m.Undo.MarshalToSizedBufferVT(dAtA[:i])
@@ -1252,6 +1282,15 @@ func (m *RestoreStep) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if len(m.VersionId) > 0 {
+		i -= len(m.VersionId)
+		copy(dAtA[i:], m.VersionId)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.VersionId)))
+		i--
+		dAtA[i] = 0x5a
+		i--
+		dAtA[i] = 0xda
 	}
 	if len(m.MovedFrom) > 0 {
 		i -= len(m.MovedFrom)
@@ -1718,6 +1757,9 @@ func (m *PrefixCopy) SizeVT() (n int) {
 		l = m.Undo.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.Noncurrent != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.Noncurrent))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1989,6 +2031,10 @@ func (m *RestoreCursor) SizeVT() (n int) {
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	l = len(m.Noncurrent)
+	if l > 0 {
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2017,6 +2063,12 @@ func (m *RestorePreviewAnswer) SizeVT() (n int) {
 		l = m.Undo.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if len(m.Noncurrent) > 0 {
+		for _, e := range m.Noncurrent {
+			l = e.SizeVT()
+			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2044,6 +2096,10 @@ func (m *RestoreStep) SizeVT() (n int) {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.Reason))
 	}
 	l = len(m.MovedFrom)
+	if l > 0 {
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	l = len(m.VersionId)
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
@@ -3264,6 +3320,25 @@ func (m *PrefixCopy) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 1450:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Noncurrent", wireType)
+			}
+			m.Noncurrent = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Noncurrent |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -5105,6 +5180,40 @@ func (m *RestoreCursor) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				m.Walk = []byte{}
 			}
 			iNdEx = postIndex
+		case 1450:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Noncurrent", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Noncurrent = append(m.Noncurrent[:0], dAtA[iNdEx:postIndex]...)
+			if m.Noncurrent == nil {
+				m.Noncurrent = []byte{}
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -5306,6 +5415,40 @@ func (m *RestorePreviewAnswer) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 1450:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Noncurrent", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Noncurrent = append(m.Noncurrent, &RestoreStep{})
+			if err := m.Noncurrent[len(m.Noncurrent)-1].unmarshalVTDepth(dAtA[iNdEx:postIndex], dEpTh); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -5504,6 +5647,38 @@ func (m *RestoreStep) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				return io.ErrUnexpectedEOF
 			}
 			m.MovedFrom = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
+		case 1451:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field VersionId", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.VersionId = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
 		default:
 			iNdEx = preIndex

@@ -82,6 +82,8 @@ type Restored struct {
 	Bytes     uint64 `json:"bytes"`
 	Deleted   uint64 `json:"deleted"`
 	Unchanged uint64 `json:"unchanged"`
+	// Noncurrent counts the noncurrent versions that get other tags or another ACL.
+	Noncurrent uint64 `json:"noncurrent,omitempty"`
 	// LeftOut counts the objects with properties that the restore did not preserve.
 	LeftOut client.LeftOut `json:"left_out,omitzero"`
 	// Kept counts the objects that the restore left alone because they were written after it began.
@@ -98,9 +100,19 @@ type RestoreStep struct {
 	Name   string `json:"name"`
 	Size   int64  `json:"size"`
 	Reason string `json:"reason,omitempty"`
+	// VersionID is set if the line is about the tags and the ACL of a noncurrent version.
+	VersionID string `json:"version_id,omitempty"`
 }
 
 // Summary counts the objects of a restore.
 func (r Restored) Summary() string {
-	return fmt.Sprintf("%s restored (%s), %d deleted, %d unchanged", text.Count(r.Restored, "object"), text.Size(r.Bytes), r.Deleted, r.Unchanged)
+	return fmt.Sprintf("%s restored (%s), %d deleted, %d unchanged", text.Count(r.Restored, "object"), text.Size(r.Bytes), r.Deleted, r.Unchanged) +
+		r.describeNoncurrent()
+}
+
+func (r Restored) describeNoncurrent() string {
+	if r.Noncurrent == 0 {
+		return ""
+	}
+	return ", tags or ACL of " + text.Count(r.Noncurrent, "noncurrent version") + " reset"
 }

@@ -16,7 +16,8 @@ type Undone struct {
 
 // Summary counts the objects of an undo.
 func (u Undone) Summary() string {
-	return fmt.Sprintf("%s restored (%s), %d deleted, %d changed by others since", text.Count(u.Restored.Restored, "object"), text.Size(u.Bytes), u.Deleted, u.Stayed)
+	return fmt.Sprintf("%s restored (%s), %d deleted, %d changed by others since", text.Count(u.Restored.Restored, "object"), text.Size(u.Bytes), u.Deleted, u.Stayed) +
+		u.describeNoncurrent()
 }
 
 // SenderText names a sender with its ids, which tell apart keys that have had the same name.

@@ -341,6 +341,7 @@ type PrefixJob struct {
 	// From feature level 3 on: the owner in whose name it runs; empty: "ashlar".
 	Owner string `protobuf:"bytes,20,opt,name=owner,proto3" json:"owner,omitempty"`
 	// From feature level 4 on: the last key looked at, while the versions of one name take several steps to return.
+	// From feature level 11 on, any other restore has here its place among the noncurrent versions (state/snapshot_noncurrent.go).
 	VersionCursor []byte `protobuf:"bytes,220,opt,name=version_cursor,json=versionCursor,proto3" json:"version_cursor,omitempty"`
 	// From feature level 4 on: the user or session that started the job. It is canceled when their rights change.
 	Actor *pb.Actor `protobuf:"bytes,221,opt,name=actor,proto3" json:"actor,omitempty"`

@@ -94,7 +94,7 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 
 func printRestored(a *app.App, r report.Restored, goal string) error {
 	name := text.SafeName(r.Bucket + "/" + r.Prefix)
-	if r.Restored+r.Deleted+r.Kept+r.Failed == 0 && r.BucketReturn == nil {
+	if r.Restored+r.Deleted+r.Noncurrent+r.Kept+r.Failed == 0 && r.BucketReturn == nil {
 		return a.Screen.PrintLine(r, "nothing was changed: %s needs no restore to %s, with %s unchanged; if you expected changes, choose an earlier moment",
 			name, goal, text.Count(r.Unchanged, "object"))
 	}
@@ -152,12 +152,15 @@ func listSteps(ctx context.Context, a *app.App, c *client.Client, plan *query.Re
 }
 
 func printStep(a *app.App, s query.Step) error {
-	step := report.RestoreStep{Action: string(s.Action), Name: s.Object.Name, Size: s.Object.Size, Reason: s.Reason}
+	step := report.RestoreStep{Action: string(s.Action), Name: s.Object.Name, Size: s.Object.Size, Reason: s.Reason, VersionID: s.Object.VersionID}
 	return a.Screen.PrintLine(step, "%s", stepText(s))
 }
 
 func stepText(s query.Step) string {
 	line := fmt.Sprintf("%-7s  %s", s.Action, text.SafeName(s.Object.Name))
+	if id := s.Object.VersionID; id != "" {
+		line += "  (tags and ACL of the noncurrent version " + text.SafeName(id) + ")"
+	}
 	if s.Reason != "" {
 		line += "  (" + s.Reason + ")"
 	}

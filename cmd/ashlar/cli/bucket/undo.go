@@ -82,7 +82,7 @@ func (u *undoRun) run(ctx context.Context) error {
 		u.app.Screen.Notef("ashlar: %s", note)
 	}
 	out := report.Undone{UndoJob: plan.Undo, Restored: plan.Describe()}
-	if !u.dryRun && plan.Restored+plan.Deleted > 0 {
+	if !u.dryRun && plan.HasChanges() {
 		j := prefixjob.Job{App: u.app, Client: u.client, Kind: protocol.JobUndo, Place: u.place}
 		if err := j.Undo(ctx, u.since.Moment, plan, &out); err != nil {
 			return err

@@ -146,7 +146,7 @@ func restorePrefix(r *web.Request) error {
 	said := "Began to restore"
 	if isDone {
 		said = "Restored"
-		if ended.Objects+ended.Copy.Deleted == 0 && ended.Copy.BucketReturn == nil && p.Moment.Incomplete == "" {
+		if ended.Objects+ended.Copy.Deleted+ended.Copy.Noncurrent == 0 && ended.Copy.BucketReturn == nil && p.Moment.Incomplete == "" {
 			return r.Done(web.BucketURL(p.Bucket, "", "prefix", prefix), "Nothing was changed, because no object needed a restore")
 		}
 	}

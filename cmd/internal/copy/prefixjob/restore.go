@@ -57,7 +57,7 @@ func (j *Job) Restore(ctx context.Context, m query.Moment, plan *query.RestorePl
 	}
 	out.Restored, out.Bytes, out.Deleted, out.Unchanged = job.Objects, job.Bytes, job.Copy.Deleted, job.Copy.Skipped
 	out.Kept, out.Failed = job.Kept, uint64(j.NoteFailures(*job))
-	out.BucketReturn = job.Copy.BucketReturn
+	out.BucketReturn, out.Noncurrent = job.Copy.BucketReturn, job.Copy.Noncurrent
 	out.LeftOut = job.Copy.LeftOut
 	transfer.NoteLeftOut(a, carry.Restore, out.LeftOut)
 	if job.State != "done" {
@@ -109,7 +109,7 @@ func (j *Job) Undo(ctx context.Context, m query.Moment, plan *query.RestorePlan,
 	}
 	out.UndoJob, out.LeftOut = *done.Undo, done.LeftOut
 	out.Restored.Restored, out.Bytes, out.Deleted, out.Unchanged = job.Objects, job.Bytes, done.Deleted, done.Skipped
-	out.Kept = job.Kept
+	out.Kept, out.Noncurrent = job.Kept, done.Noncurrent
 	out.Failed = uint64(j.NoteFailures(client.PrefixJob{Prefix: job.Prefix, Copy: done})) // Its advice about kept names is for copies.
 	if job.Kept > 0 {
 		j.App.Screen.Notef("ashlar: the sender has changed %s again during the job; take its access away, and repeat the command", text.Count(job.Kept, "name"))

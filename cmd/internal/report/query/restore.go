@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
@@ -64,6 +65,7 @@ const (
 )
 
 // Step is what a restore does with one name. The object has the size and date of the restore point, or else the current ones.
+// If it has a version id, the step is about the tags and the ACL of that noncurrent version.
 type Step struct {
 	Action Action
 	Object client.Object
@@ -73,6 +75,7 @@ type Step struct {
 
 func stepFromWire(s *pb.RestoreStep) Step {
 	step := Step{actions[s.Action], client.Object{Name: s.Name, Size: int64(s.Size), Modified: time.UnixMilli(s.ModifiedUnixMs)}, reasons[s.Reason]}
+	step.Object.VersionID = s.VersionId
 	if s.Reason == pb.RestoreStep_MOVED_HERE {
 		step.Reason = "an object was moved here from " + text.SafeName(s.MovedFrom) + "; undo the changes there, and repeat this undo"
 	}
@@ -103,6 +106,8 @@ type RestorePlan struct {
 	LeftOut                             client.LeftOut
 	Recent                              RecentWrites
 	Undo                                client.UndoJob
+	// Noncurrent counts the versions that are noncurrent already, and get other tags or another ACL.
+	Noncurrent uint64
 	// Damaged counts the names that stay damaged and that Undo does not count: those whose old tags and ACL a restore lacks,
 	// and, until an upgrade is finalized, those that keep the senders' content because of somebody else's tag.
 	Damaged uint64
@@ -148,11 +153,14 @@ func (p *RestorePlan) Run(ctx context.Context, c *client.Client, goOn func() boo
 	return true, nil
 }
 
+// HasChanges reports whether the job would change anything.
+func (p *RestorePlan) HasChanges() bool { return p.Restored+p.Deleted+p.Noncurrent > 0 }
+
 // Describe returns the restore point and the counts so far.
 func (p *RestorePlan) Describe() report.Restored {
 	out := report.Restored{
 		Bucket: p.Bucket, Prefix: p.Prefix, Version: p.To.Version.String(),
-		Restored: p.Restored, Bytes: p.Bytes, Deleted: p.Deleted, Unchanged: p.Unchanged,
+		Restored: p.Restored, Bytes: p.Bytes, Deleted: p.Deleted, Unchanged: p.Unchanged, Noncurrent: p.Noncurrent,
 	}
 	if !p.To.Time.IsZero() {
 		out.UnixMs = p.To.Time.UnixMilli()
@@ -180,16 +188,20 @@ func (p *RestorePlan) comparePage(ctx context.Context, c *client.Client, onChang
 	}
 	p.addUndone(client.UndoJobFromWire(page.Undo))
 	isRestore := len(p.Who) == 0
-	for _, s := range page.Steps {
+	for _, s := range slices.Concat(page.Steps, page.Noncurrent) {
 		step := stepFromWire(s)
 		if s.Reason == pb.RestoreStep_TAGGED_BY_OTHER || isRestore && s.Reason == pb.RestoreStep_ATTRIBUTES {
 			p.Damaged++
 		}
-		p.Recent.Add(step.Action, &step.Object)
+		if s.VersionId == "" {
+			p.Recent.Add(step.Action, &step.Object)
+		}
 		switch {
 		case step.Action == Unchanged:
 			p.Unchanged++
 			continue
+		case step.Action == Restore && s.VersionId != "":
+			p.Noncurrent++
 		case step.Action == Restore:
 			p.Restored++
 			p.Bytes += s.Size
