@@ -71,6 +71,8 @@ type bucket struct {
 type snapshot struct {
 	name    string
 	objects map[string]*version
+	// place is above those of the versions that existed then.
+	place int
 }
 
 func (w *world) newBucket(name, owner string) *bucket {

@@ -101,7 +101,8 @@ func restoreVersion(w *world) bool {
 func takeSnapshot(w *world) bool {
 	b := w.pickBucket(func(b *bucket) bool { return len(b.currents()) > 0 })
 	if b != nil {
-		b.snapshots = append(b.snapshots, snapshot{fmt.Sprint("s", w.next()), b.currents()})
+		place := w.next()
+		b.snapshots = append(b.snapshots, snapshot{fmt.Sprint("s", place), b.currents(), place})
 		w.active.run("snapshot", "create", b.name, b.snapshots[len(b.snapshots)-1].name)
 	}
 	return b != nil
@@ -116,7 +117,7 @@ func restoreSnapshot(w *world) bool {
 	}
 	past, present := pick(w, b.snapshots...), b.currents()
 	done := decode[struct{ Undo string }](w, w.active.run("snapshot", "restore", b.name, past.name))
-	b.snapshots = append(b.snapshots, snapshot{done.Undo, present})
+	b.snapshots = append(b.snapshots, snapshot{done.Undo, present, w.next()})
 	b.keepsNullVersions = true
 	defer func() { b.keepsNullVersions = false }()
 	for _, name := range objectNames {

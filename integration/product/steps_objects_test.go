@@ -187,10 +187,8 @@ func tagVersion(w *world) bool {
 	if !ok {
 		return false
 	}
-	// The model's snapshots point to the version itself, so they cannot keep its old tags.
-	v.b.snapshots = slices.DeleteFunc(v.b.snapshots, func(s snapshot) bool {
-		return s.objects[v.name] != nil && s.objects[v.name].payload == v.payload
-	})
+	// The model's snapshots keep no old tags, which a restore gives back to every version that existed then.
+	v.b.snapshots = slices.DeleteFunc(v.b.snapshots, func(s snapshot) bool { return v.place < s.place })
 	if v.Tags != "" && w.oneIn(2) {
 		w.active.change(v.request("DELETE", "tagging"))
 		v.Tags, v.b.changed[v.name] = "", true
