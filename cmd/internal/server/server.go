@@ -144,6 +144,8 @@ type runningServer struct {
 	setupChanges []apply.Change
 	setupSkipped []apply.Change
 	client       *client.Client
+	// setupAwaitsFinalization is set if the cluster could not remember Config.Setup at the start.
+	setupAwaitsFinalization bool
 	// console and traffic are nil if no console is served. consoleLink is "" unless it may be printed.
 	console     *ConsolePort
 	traffic     *overview.Traffic
@@ -236,6 +238,7 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 				group.Go(func() error { p.Watch(serving, s.client, s.logger); return nil })
 			}
 			group.Go(s.recordSetup(serving))
+			group.Go(func() error { s.rememberSetup(serving); return nil })
 			return s.announce(serving)
 		})
 	})
@@ -294,6 +297,11 @@ func (s *runningServer) setUp(ctx context.Context, c *client.Client) error {
 			return err
 		}
 	}
+	canRemember, err := apply.CanRemember(ctx, c)
+	if err != nil {
+		return err
+	}
+	s.setupAwaitsFinalization = !canRemember
 	done, err := s.setup().Ensure(ctx, c)
 	s.createdKeys = append(s.createdKeys, done.Secrets...)
 	s.setupSkipped = done.Skipped

@@ -17,6 +17,17 @@ const (
 
 func (s *runningServer) setup() *apply.Setup { return s.cfg.Setup.AtStartOf(s.machine.Name()) }
 
+// rememberSetup has the cluster remember the setup as soon as the upgrade is finalized.
+func (s *runningServer) rememberSetup(ctx context.Context) {
+	for pause := time.Duration(0); s.setupAwaitsFinalization && sleep.For(ctx, pause); {
+		began := time.Now()
+		if s.setup().Remember(ctx, s.client) {
+			return
+		}
+		pause = max(minSetupPause, setupPauseFactor*time.Since(began))
+	}
+}
+
 // recordSetup keeps a finding for what the start has skipped, until the cluster is as the setup declares. It changes
 // nothing else, because that would undo an operator's commands at an unexpected time. The first attempt is made before
 // it returns, and the others by follow.

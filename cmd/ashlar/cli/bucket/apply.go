@@ -23,7 +23,8 @@ func ApplyCommand(a *app.App) *cobra.Command {
 			"the old and the new value. FILE - is standard input. A second run changes nothing.\n\n" +
 			"The cluster remembers what the file at this path has declared. A key, user, group, role or provider that\n" +
 			"you remove from it is disabled, and a permission that you remove ends. Nothing is deleted. An unchanged\n" +
-			"line that would undo a change by hand is refused.\n\n" +
+			"line that would undo a change by hand is refused. If the path changes from run to run, or FILE is -,\n" +
+			"name the file in a line `source: NAME`.\n\n" +
 			"Other settings that the file omits are unchanged. apply checks the whole file first.\n" +
 			"It changes nothing if a setting would discard existing data earlier, or if a key was revoked or has\n" +
 			"had its secret before. Then it prints the command that makes this change on purpose.\n\n" +

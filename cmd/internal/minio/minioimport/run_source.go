@@ -34,7 +34,7 @@ func (r *run) endRemoved(ctx context.Context) error {
 			isImported[apply.Entry{Kind: "key", Name: k.id}] = !x.failed && !k.failed
 		}
 	}
-	changes, err := r.memory.Settle(ctx, r.Client, isImported, r.DryRun)
+	changes, err := r.memory.EndRemoved(ctx, r.Client, isImported, r.DryRun)
 	if err != nil {
 		return err
 	}

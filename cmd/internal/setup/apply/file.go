@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -41,7 +42,8 @@ type Surroundings struct {
 	Env func(name string) (string, bool)
 }
 
-// ReadFile is Parse for the file at path. Relative paths in it begin at its folder, and the path identifies the source.
+// ReadFile is Parse for the file at path. Relative paths in it begin at its folder. Without the field source, the path
+// identifies it.
 func ReadFile(path string, env func(string) (string, bool)) (*Setup, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -50,7 +52,7 @@ func ReadFile(path string, env func(string) (string, bool)) (*Setup, error) {
 	defer f.Close()
 	s, err := Parse(path, f, Surroundings{filepath.Dir(path), env})
 	if err == nil {
-		s.Source.Name = IdentifyFile(path)
+		s.Source.Name = cmp.Or(s.Source.Name, IdentifyFile(path))
 	}
 	return s, err
 }
@@ -96,8 +98,11 @@ func (s *Setup) parse(text string, around Surroundings) error {
 	for _, kind := range identitysetting.All {
 		known = append(known, kind.Plural)
 	}
-	sections, err := selectFields(entries, known)
-	if n, ok := sections["cluster"]; ok {
+	sections, err := selectFields(entries, append(known, "source"))
+	if err == nil {
+		err = parseField(sections, "source", &s.Source.Name, node.word)
+	}
+	if n, ok := sections["cluster"]; ok && err == nil {
 		s.cluster, err = parseCluster(n)
 	}
 	if n, ok := sections["webhooks"]; ok && err == nil {

@@ -18,19 +18,16 @@ var firstKeyNames = []string{setupkey.FirstName, "replaced first key"}
 
 // planFirstKey handles a first key that exists already. It replaces the former ones if the machine was last started with
 // another one, or with none. Otherwise these settings may be the older ones, so the revocations are refused.
-func (s *Setup) planFirstKey(ctx context.Context, p *Plan, c *client.Client) (err error) {
+func (s *Setup) planFirstKey(ctx context.Context, p *Plan, c *client.Client) error {
 	isFirstRefused := slices.ContainsFunc(p.Changes(), func(c Change) bool {
 		return s.firstKey != "" && c.ID == s.firstKey && isRefused(c) && p.old[p.declared.lineOf(c)] == ""
 	})
 	if s.Source.Machine == "" || isFirstRefused {
 		return nil
 	}
-	if p.firstKey, err = loadStatements(ctx, c, "first-keys"); err != nil {
-		return err
-	}
 	l, now := line{Entry{Kind: "machine", Name: s.Source.Machine}, "id"}, statement{value: digest(s.firstKey)}
-	before := p.firstKey.get(l)
-	p.firstKey.set(l, now)
+	before := p.memory.firstKeys.get(l)
+	p.memory.firstKeys.set(l, now)
 	if s.firstKey == "" {
 		return nil
 	}

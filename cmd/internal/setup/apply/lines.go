@@ -2,8 +2,6 @@ package apply
 
 import (
 	"cmp"
-	"crypto/pbkdf2"
-	"crypto/sha256"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,12 +15,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-const (
-	// exists is the setting of the line that declares the entry itself.
-	exists = "exists"
-	// secretRounds is the work factor of PBKDF2, which keeps the digest of a secret from helping to guess it.
-	secretRounds = 100_000
-)
+// exists is the setting of the line that declares the entry itself.
+const exists = "exists"
 
 // declaration is all that a source says now.
 type declaration struct {
@@ -32,25 +26,27 @@ type declaration struct {
 	mentioned map[Entry]bool
 	// lines finds a line by the Kind, Name and Setting of its change.
 	lines map[Change]line
+	// grants has the values of the lines with the setting allow.
+	grants map[Entry][]*pb.Grant
 }
 
 func newDeclaration() declaration {
-	return declaration{map[line]string{}, map[Entry]bool{}, map[Change]line{}}
+	return declaration{map[line]string{}, map[Entry]bool{}, map[Change]line{}, map[Entry][]*pb.Grant{}}
 }
 
 func (d declaration) lineOf(c Change) line {
 	return d.lines[Change{Kind: c.Kind, Name: c.Name, Setting: c.Setting}]
 }
 
-// declare lists the lines of s. It also returns s without the lines for which omits is true. The secret of an access key
-// is no line, because the cluster itself refuses a former one.
+// declare lists the lines of s. It also returns s without the lines for which omits is true. No secret is a line, because
+// its digest would help to guess it. The cluster itself refuses the former secret of an access key.
 func (s *Setup) declare(id protocol.ID, omits func(line) bool) (d declaration, rest *Setup) {
 	d, rest = newDeclaration(), new(*s)
 	// add takes the subject of an entry's changes. The function that it returns adds a line, and reports whether to omit it.
 	add := func(kind, name string, e Entry) func(setting, value string) bool {
 		return func(setting, value string) bool {
 			l := line{e, cmp.Or(strings.TrimSuffix(setting, "-file"), exists)}
-			d.values[l], d.lines[Change{Kind: kind, Name: name, Setting: setting}] = digest(value), l
+			d.values[l], d.lines[Change{Kind: kind, Name: name, Setting: setting}] = l.digestOf(value), l
 			return omits(l)
 		}
 	}
@@ -66,7 +62,7 @@ func (s *Setup) declare(id protocol.ID, omits func(line) bool) (d declaration, r
 	for _, q := range s.webhooks {
 		name := q.GetWebhook().GetName()
 		say := add("webhook", name, Entry{Kind: "webhook", Name: name})
-		omitsEntry, omitsTarget := say("", ""), say("target", showWebhook(q.GetWebhook())+conceal(id, q.GetToken()))
+		omitsEntry, omitsTarget := say("", ""), say("target", showWebhook(q.GetWebhook()))
 		if !omitsEntry && !omitsTarget {
 			rest.webhooks = append(rest.webhooks, q)
 		}
@@ -74,11 +70,9 @@ func (s *Setup) declare(id protocol.ID, omits func(line) bool) (d declaration, r
 	for _, w := range s.identities {
 		say := add(w.kind.Name(), w.name, w.entry())
 		q, _ := identitysetting.Edit(&pb.Identity{Kind: w.kind.Kind}, w.values)
+		d.grants[w.entry()] = q.GetIdentity().GetGrants()
 		w.values = slices.DeleteFunc(slices.Clone(w.values), func(v identitysetting.Value) bool {
-			if v.Field == identitysetting.ClientSecret {
-				return say(v.Field.Name, conceal(id, q.GetClientSecret()))
-			}
-			return say(v.Field.Name, describeField(v.Field, q.GetIdentity()))
+			return v.Field.Shape != identitysetting.Secret && say(v.Field.Name, v.Field.Describe(q.GetIdentity()))
 		})
 		if !say("", "") {
 			rest.identities = append(rest.identities, w)
@@ -89,6 +83,7 @@ func (s *Setup) declare(id protocol.ID, omits func(line) bool) (d declaration, r
 		if k.onlyNew || k.isRevoked {
 			d.mentioned[e] = true
 		} else {
+			d.grants[e] = k.grants
 			k = k.declare(add("key", k.name, e))
 		}
 		rest.keys = append(rest.keys, k)
@@ -110,7 +105,7 @@ func declareSettings[S any](list []wanted[S], say func(setting, value string) bo
 func (k wantedKey) declare(say func(setting, value string) bool) wantedKey {
 	say("", "")
 	k.keepsName = say("name", k.name)
-	if k.grants != nil && say("allow", describeSet(report.DescribeGrants(k.grants))) {
+	if k.grants != nil && say("allow", describeGrants(k.grants)) {
 		k.grants = nil
 	}
 	if k.owner != nil && say("owner", *k.owner) {
@@ -127,24 +122,36 @@ func (k wantedKey) declare(say func(setting, value string) bool) wantedKey {
 
 func (w wantedIdentity) entry() Entry { return Entry{w.kind.Name(), w.owner, strings.ToLower(w.name)} }
 
-func describeField(f *identitysetting.Field, x *pb.Identity) string {
-	switch {
-	case f.RefersTo() != nil:
-		return describeSet(strings.Fields(strings.ToLower(f.Describe(x))))
-	case f.Shape == identitysetting.List:
-		return describeSet(f.Get(x))
+// digestOf takes a value as a Change shows it. The order of a list does not count, nor the case of the names of identities.
+func (l line) digestOf(value string) string {
+	f := findField(l)
+	if f != nil && f.RefersTo() != nil {
+		value = strings.ToLower(value)
 	}
-	return f.Describe(x)
+	if l.setting == "allow" || f != nil && f.Shape == identitysetting.List {
+		value = strings.Join(slices.Compact(slices.Sorted(strings.FieldsSeq(value))), " ")
+	}
+	return digest(value)
 }
 
-func describeSet(items []string) string {
-	return cmp.Or(strings.Join(slices.Sorted(slices.Values(items)), " "), none)
+func describeGrants(grants []*pb.Grant) string {
+	return cmp.Or(strings.Join(report.DescribeGrants(grants), " "), none)
 }
 
-func conceal(cluster protocol.ID, secret string) string {
-	if secret == "" {
-		return ""
+// findKind returns nil for an entry that is no identity.
+func findKind(e Entry) *identitysetting.Kind {
+	if at := slices.IndexFunc(identitysetting.All, func(k *identitysetting.Kind) bool { return k.Name() == e.Kind }); at >= 0 {
+		return identitysetting.All[at]
 	}
-	sum, _ := pbkdf2.Key(sha256.New, secret, cluster[:], secretRounds, sha256.Size) // The parameters are valid.
-	return string(sum)
+	return nil
+}
+
+// findField returns nil for a line that is no field of an identity.
+func findField(l line) *identitysetting.Field {
+	if kind := findKind(l.Entry); kind != nil {
+		if at := slices.IndexFunc(kind.Fields, func(f *identitysetting.Field) bool { return f.Name == l.setting }); at >= 0 {
+			return kind.Fields[at]
+		}
+	}
+	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"maps"
 	"net/url"
 	"strings"
 	"time"
@@ -47,41 +46,29 @@ func digest(text string) string {
 	return fmt.Sprintf("%x", sum[:8])
 }
 
-// statements is one list of records. Without a name, it is not stored.
+// statements is one list of records. Unless it was loaded, it has no name, and stays empty.
 type statements struct {
 	name    string
 	records map[Entry]map[string]string
 	changed map[Entry]bool
 }
 
-func loadStatements(ctx context.Context, c *client.Client, name string) (*statements, error) {
-	s := &statements{name, map[Entry]map[string]string{}, map[Entry]bool{}}
-	if name == "" {
-		return s, nil
-	}
-	prefix := memoryPrefix + name + "/"
+func (s *statements) load(ctx context.Context, c *client.Client, name string) error {
+	prefix, records := memoryPrefix+name+"/", map[Entry]map[string]string{}
 	for o, err := range c.List(ctx, protocol.GatewayBucket, client.WithPrefix(prefix)) {
 		if errors.Is(err, client.ErrNoSuchBucket) {
 			break
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if parts := strings.SplitN(strings.TrimPrefix(o.Name, prefix), "/", 3); len(parts) == 3 {
-			owner, _ := url.PathUnescape(parts[1]) // write has escaped it.
-			s.records[Entry{parts[0], owner, parts[2]}] = o.UserMetadata
+			owner, _ := url.PathUnescape(parts[1]) // save has escaped it.
+			records[Entry{parts[0], owner, parts[2]}] = o.UserMetadata
 		}
 	}
-	return s, nil
-}
-
-func (s *statements) knows(e Entry) bool {
-	_, found := s.records[e]
-	return found
-}
-
-func (s *statements) equal(other *statements) bool {
-	return maps.EqualFunc(s.records, other.records, maps.Equal)
+	*s = statements{name, records, map[Entry]bool{}}
+	return nil
 }
 
 func (s *statements) get(l line) statement {
@@ -91,7 +78,7 @@ func (s *statements) get(l line) statement {
 
 // set forgets the line if said is zero.
 func (s *statements) set(l line, said statement) {
-	if s.get(l) == said {
+	if s.name == "" || s.get(l) == said {
 		return
 	}
 	if s.records[l.Entry] == nil {
@@ -113,29 +100,19 @@ func (s *statements) listLines() (all []line) {
 	return all
 }
 
-func (s *statements) objectOf(e Entry) string {
-	return memoryPrefix + s.name + "/" + e.Kind + "/" + url.PathEscape(e.Owner) + "/" + e.Name
-}
-
-func (s *statements) write(ctx context.Context, c *client.Client, e Entry, opts ...client.Option) error {
-	_, err := c.Put(ctx, protocol.GatewayBucket, s.objectOf(e), strings.NewReader(""), opts...)
-	return err
-}
-
 func (s *statements) save(ctx context.Context, c *client.Client) error {
-	if s.name == "" {
-		return nil
-	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelRecords)
 	for e := range s.changed {
 		group.Go(func() error {
 			ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 			defer cancel()
+			name := memoryPrefix + s.name + "/" + e.Kind + "/" + url.PathEscape(e.Owner) + "/" + e.Name
 			if len(s.records[e]) > 0 {
-				return s.write(ctx, c, e, client.WithUserMetadata(s.records[e]))
+				_, err := c.Put(ctx, protocol.GatewayBucket, name, strings.NewReader(""), client.WithUserMetadata(s.records[e]))
+				return err
 			}
-			if err := c.Delete(ctx, protocol.GatewayBucket, s.objectOf(e)); !errors.Is(err, client.ErrNotFound) {
+			if err := c.Delete(ctx, protocol.GatewayBucket, name); !errors.Is(err, client.ErrNotFound) {
 				return err
 			}
 			return nil

@@ -7,12 +7,11 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/internal/setup/identitysetting"
-	"github.com/ashlar/ashlar/internal/cluster/featurelevel"
-	"github.com/ashlar/ashlar/protocol"
 )
 
 // ended is the latest statement about an entry that was disabled because its source removed it.
@@ -20,20 +19,6 @@ var ended = statement{value: "ended"}
 
 // grantingSettings are those whose removal ends them. Any other setting stays as it is.
 var grantingSettings = []string{"allow", "groups", "attach", "policy", "acl", "mirror"}
-
-func findKind(e Entry) *identitysetting.Kind {
-	if at := slices.IndexFunc(identitysetting.All, func(k *identitysetting.Kind) bool { return k.Name() == e.Kind }); at >= 0 {
-		return identitysetting.All[at]
-	}
-	return nil
-}
-
-func findField(kind *identitysetting.Kind, name string) *identitysetting.Field {
-	if at := slices.IndexFunc(kind.Fields, func(f *identitysetting.Field) bool { return f.Name == name }); at >= 0 {
-		return kind.Fields[at]
-	}
-	return nil
-}
 
 func (d declaration) has(e Entry) bool { return d.values[line{e, exists}] != "" || d.mentioned[e] }
 
@@ -84,7 +69,8 @@ func (p *Plan) planRemovals(ctx context.Context, c *client.Client) error {
 			change.Refused = "the source has lost all its entries or all its keys, so it may be the wrong one; " +
 				"correct it, or make this change by hand or with --overwrite"
 		case m.source.Machine != "" && m.own.get(l).value == "":
-			change.Refused = "a newer or another file at this path has declared it; correct this machine's file, or run `ashlar apply` with it"
+			change.Refused = "a newer or another file at this path has declared it; correct this machine's file, " +
+				"make this change by hand, or give different files different names in the field source"
 		case l.Kind == "key" && l.Name == m.source.KeyInUse:
 			change.Refused = "you are using this key; run the command with another one"
 		}
@@ -98,6 +84,36 @@ func (p *Plan) planRemovals(ctx context.Context, c *client.Client) error {
 		}
 	}
 	return nil
+}
+
+// maxNamedEntries is how many entries one warning names.
+const maxNamedEntries = 10
+
+// warnOfFormerSources is for a file that the cluster does not know, as in a new folder of a CI job. If it has entries of
+// another source, it may be a later version of that one, and nothing ends what it has dropped.
+func (p *Plan) warnOfFormerSources() {
+	m, isFormer := p.memory, map[string]bool{}
+	if len(m.own.records) > 0 {
+		return
+	}
+	for l := range p.declared.values {
+		if said := m.latest.get(l); l.setting == exists && said.value != "" && said != ended {
+			isFormer[said.source] = m.id == "" || said.source != m.id
+		}
+	}
+	var dropped []string
+	for e := range m.latest.records {
+		said, givesAccess := m.latest.get(line{e, exists}), e.Kind == "key" || findField(line{e, "disabled"}) != nil
+		if givesAccess && said.value == digest("") && isFormer[said.source] && !p.declared.has(e) {
+			dropped = append(dropped, e.Kind+" "+e.Name)
+		}
+	}
+	if len(dropped) > 0 {
+		slices.Sort(dropped)
+		p.Warnings = append(p.Warnings, fmt.Sprintf("this file ends nothing that a file from another path or from standard input has declared, "+
+			"so %d such entries stay, among them %s; end them by hand if you have removed them, and write `source: NAME` into a file that has no fixed path",
+			len(dropped), strings.Join(dropped[:min(len(dropped), maxNamedEntries)], ", ")))
+	}
 }
 
 // planRemoval returns nil if there is nothing to end.
@@ -119,7 +135,7 @@ func (p *Plan) planRemoval(ctx context.Context, c *client.Client, l line) (*step
 		return nil, nil
 	}
 	switch {
-	case digest(g.text) != p.memory.latest.get(l).value:
+	case l.digestOf(g.text) != p.memory.latest.get(l).value:
 		return stays("it was changed in the cluster")
 	case g.restricts:
 		return stays("it also restricts access")
@@ -142,7 +158,7 @@ func (p *Plan) planReturns(ctx context.Context, c *client.Client) error {
 		if s == nil {
 			continue
 		}
-		if m.own.get(l).value != "" && !m.source.Overwrites {
+		if p.old[l] != "" {
 			s.changes[0].Refused = "it was removed from a newer or another setup file" + withheldAdvice
 		}
 		p.steps = append(p.steps, *s)
@@ -152,10 +168,10 @@ func (p *Plan) planReturns(ctx context.Context, c *client.Client) error {
 
 // planSwitch returns the step that disables or enables a key or an identity; nil if it is so already, or has no such switch.
 func planSwitch(ctx context.Context, c *client.Client, e Entry, off bool) (*step, error) {
-	operator, kind := admin.New(c), findKind(e)
+	operator := admin.New(c)
 	change := Change{Kind: e.Kind, Name: e.Name, Setting: "disabled", Old: strconv.FormatBool(!off), New: strconv.FormatBool(off)}
-	if kind != nil && findField(kind, "disabled") != nil {
-		x, err := kind.Find(ctx, operator, e.Owner, e.Name)
+	if findField(line{e, "disabled"}) != nil {
+		x, err := findKind(e).Find(ctx, operator, e.Owner, e.Name)
 		if err != nil || x.GetDisabled() == off {
 			return nil, err
 		}
@@ -172,15 +188,6 @@ func planSwitch(ctx context.Context, c *client.Client, e Entry, off bool) (*step
 		return nil, err
 	}
 	change.ID, change.Setting = e.Name, "inactive"
-	if k.GetUser() == "" {
-		status, err := c.Status(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if err := featurelevel.Check("an inactive key without a user", featurelevel.InactiveKeys, status.GetFeatureLevel()); err != nil {
-			change.Refused = protocol.AsError(err).Detail + "; or revoke the key"
-		}
-	}
 	run := func(ctx context.Context, _ *Result) error {
 		_, err := operator.SetKeyActive(ctx, e.Name, !off)
 		return err
@@ -189,10 +196,9 @@ func planSwitch(ctx context.Context, c *client.Client, e Entry, off bool) (*step
 }
 
 func setField(ctx context.Context, operator *admin.Client, l line, texts ...string) error {
-	kind := findKind(l.Entry)
-	value, err := findField(kind, l.setting).Parse(texts...)
+	value, err := findField(l).Parse(texts...)
 	if err == nil {
-		_, _, err = kind.Set(ctx, operator, l.Owner, l.Name, []identitysetting.Value{value}, false)
+		_, _, err = findKind(l.Entry).Set(ctx, operator, l.Owner, l.Name, []identitysetting.Value{value}, false)
 	}
 	return err
 }

@@ -2,12 +2,15 @@ package apply
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/internal/report"
 	"github.com/ashlar/ashlar/cmd/internal/setup/identitysetting"
+	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -16,6 +19,7 @@ import (
 type grant struct {
 	// text is in the form of a declared value, and empty is the value that grants nothing.
 	text, empty string
+	grants      []*pb.Grant
 	// restricts is set if somebody could gain access without the value.
 	restricts bool
 	end       func(context.Context) error
@@ -45,7 +49,7 @@ func readGrant(ctx context.Context, c *client.Client, l line) (g grant, err erro
 	case "key":
 		k, err := operator.Key(ctx, l.Name)
 		q := &pb.KeyImportRequest{Id: l.Name, Update: true, KeepName: true}
-		g.text, g.restricts = describeSet(report.DescribeGrants(k.GetGrants())), k.GetUser() != ""
+		g.text, g.grants, g.restricts = describeGrants(k.GetGrants()), k.GetGrants(), k.GetUser() != ""
 		if l.setting == "policy" {
 			q.KeepGrants, q.Policy = true, new("")
 			g.text, g.restricts = report.PolicyText(k.GetPolicy()), g.restricts || hasDeny(k.GetPolicy())
@@ -61,14 +65,43 @@ func readGrant(ctx context.Context, c *client.Client, l line) (g grant, err erro
 	if err != nil {
 		return g, err
 	}
-	f := findField(kind, l.setting)
-	g.text, g.end = describeField(f, x), func(ctx context.Context) error { return setField(ctx, operator, l) }
+	f := findField(l)
+	g.text, g.grants = f.Describe(x), x.GetGrants()
+	g.end = func(ctx context.Context) error { return setField(ctx, operator, l) }
 	if l.setting == "mirror" { // Its members would lose all the group's policies.
 		g.restricts, err = denies(ctx, operator, x, kind.FieldsOf(x)...)
 	} else {
 		g.restricts, err = denies(ctx, operator, x, f)
 	}
 	return g, err
+}
+
+// narrows reports whether a change to one of the grantingSettings surely gives no access.
+func (d declaration) narrows(ctx context.Context, c *client.Client, l line, change Change) (bool, error) {
+	if !slices.Contains(grantingSettings, l.setting) {
+		return false, nil
+	}
+	g, err := readGrant(ctx, c, l)
+	switch {
+	case err != nil:
+		return false, err
+	case change.New == g.empty:
+		return !g.restricts, nil
+	case l.setting == "allow":
+		return rightsOf(g.grants).Includes(rightsOf(d.grants[l.Entry])), nil
+	case l.setting == "groups", l.setting == "attach":
+		present := strings.Fields(strings.ToLower(g.text))
+		isAdded := func(name string) bool { return !slices.Contains(present, name) }
+		return !g.restricts && !slices.ContainsFunc(strings.Fields(strings.ToLower(change.New)), isAdded), nil
+	}
+	return false, nil
+}
+
+func rightsOf(grants []*pb.Grant) (r access.Rights) {
+	for _, g := range grants {
+		r.Grants = append(r.Grants, identities.GrantFromPB(g))
+	}
+	return r
 }
 
 // denies reports whether a Deny statement applies through these fields of an identity.

@@ -2,11 +2,13 @@ package apply
 
 import (
 	"context"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/cmd/internal/setup/identitysetting"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -22,50 +24,62 @@ func (l line) decidesAccess() bool {
 	return l.Kind != "limit"
 }
 
-// onlyRestricts reports whether a change cannot give access. It is made even if its line is old.
-func (c Change) onlyRestricts() bool {
+// webhookReach matches the URL and the buckets in the text of showWebhook.
+var webhookReach = regexp.MustCompile(`^\S+ \(path \w+\)( buckets=\S+)?`)
+
+// mayRestoreParts reports whether a new value can give access through a part that it shares with the former one.
+func (l line) mayRestoreParts(c Change) bool {
+	if f := findField(l); f != nil {
+		return f.Shape == identitysetting.List || f.Shape == identitysetting.Document
+	}
+	if l.Kind == "webhook" {
+		return webhookReach.FindString(c.Old) != webhookReach.FindString(c.New)
+	}
+	return slices.Contains([]string{"allow", "policy", "cors", "notifications"}, l.setting)
+}
+
+// isAlwaysMade reports whether a change is made even if its line is old. None of these can give access.
+func (c Change) isAlwaysMade() bool {
 	switch c.Setting {
 	case "disabled", "block-public-access":
 		return c.New == "true"
 	case "acl":
 		return c.New == "private"
+	case "target": // Only the token of a webhook differs.
+		return strings.HasPrefix(c.New, c.Old+" (")
 	}
 	return c.Setting == "expires" && c.Old == "never"
 }
+
+const withheldAdvice = "; correct the setup, or run `ashlar apply FILE --overwrite` to make this change on purpose"
 
 // Plan compares the cluster with s and with what its source has declared before, and changes nothing. c needs the role admin.
 func (s *Setup) Plan(ctx context.Context, c *client.Client) (*Plan, error) {
 	if err := s.checkWebhooksExist(ctx, c); err != nil {
 		return nil, err
 	}
-	declared, _ := s.declare(c.Cluster(), func(line) bool { return false })
-	if len(declared.values) == 0 && s.Source == (Source{}) {
-		p := &Plan{}
-		return p, s.compare(ctx, p, c)
-	}
-	p, m, err := s.compareAndRecall(ctx, c)
-	if err != nil || m == nil {
-		return p, err
-	}
-	old, err := s.findOldLines(ctx, c, m, declared, p.Changes())
+	m, err := s.recall(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	withheld, held := &Plan{}, map[line]bool{}
-	for _, change := range p.Changes() {
-		if l := declared.lineOf(change); old[l] != "" && !change.onlyRestricts() {
-			held[l], change.Refused = true, old[l]+withheldAdvice
-			withheld.add(nil, change)
-		}
+	declared, _ := s.declare(c.Cluster(), func(line) bool { return false })
+	p := &Plan{memory: m, declared: declared, old: map[line]string{}}
+	if err := s.compare(ctx, p, c); err != nil {
+		return nil, err
 	}
-	if len(held) > 0 {
-		_, rest := s.declare(c.Cluster(), func(l line) bool { return held[l] })
-		p, withheld.withholds = withheld, true
-		if err := rest.compare(ctx, p, c); err != nil {
+	if !s.Source.Overwrites {
+		if err := p.findOldLines(ctx, c); err != nil {
 			return nil, err
 		}
 	}
-	p.memory, p.declared, p.old = m, declared, old
+	if err := s.withholdOldLines(ctx, p, c); err != nil {
+		return nil, err
+	}
+	if m.obstacle != "" && s.Source.Name != "" {
+		p.Warnings = append(p.Warnings, "the cluster does not remember setup files "+m.obstacle+
+			", so what you remove from the file stays, and `ashlar apply` undoes changes by hand")
+	}
+	p.warnOfFormerSources()
 	if err := s.planFirstKey(ctx, p, c); err != nil {
 		return nil, err
 	}
@@ -75,61 +89,74 @@ func (s *Setup) Plan(ctx context.Context, c *client.Client) (*Plan, error) {
 	return p, p.planRemovals(ctx, c)
 }
 
-const withheldAdvice = "; correct the setup, or run `ashlar apply FILE --overwrite` to make this change on purpose"
-
-// compareAndRecall returns all differences, and the memory that belongs to them. That is nil if the caller is no operator.
-func (s *Setup) compareAndRecall(ctx context.Context, c *client.Client) (p *Plan, m *Memory, err error) {
-	m, err = s.recall(ctx, c)
-	if protocol.KindOf(err) == protocol.Unauthorized {
-		p = &Plan{Warnings: []string{"only for an operator does the cluster remember a setup file, so this run applies every line, and ends nothing"}}
-		return p, nil, s.compare(ctx, p, c)
-	}
-	for try := 1; err == nil; try++ {
-		p = &Plan{}
-		if err = s.compare(ctx, p, c); err != nil || !m.isFirstStart() || len(p.steps) == 0 || try == maxTries {
-			break
-		}
-		// What another machine has created meanwhile would look like an old entry.
-		before := m
-		if m, err = s.recall(ctx, c); err == nil && m.latest.equal(before.latest) {
-			break
+// withholdOldLines refuses the changes that old lines would make, and plans the others again without these lines.
+func (s *Setup) withholdOldLines(ctx context.Context, p *Plan, c *client.Client) error {
+	var refusals []step
+	held := map[line]bool{}
+	for _, change := range p.Changes() {
+		if l := p.declared.lineOf(change); p.old[l] != "" && !change.isAlwaysMade() {
+			held[l], change.Refused = true, p.old[l]+withheldAdvice
+			refusals = append(refusals, step{changes: []Change{change}})
 		}
 	}
-	return p, m, err
+	if len(held) == 0 {
+		return nil
+	}
+	p.steps, p.Warnings, p.withholds = refusals, nil, true
+	_, rest := s.declare(c.Cluster(), func(l line) bool { return held[l] })
+	return rest.compare(ctx, p, c)
 }
 
-// findOldLines returns the lines that are not new, each with the reason. changes are all differences from the cluster.
-func (s *Setup) findOldLines(ctx context.Context, c *client.Client, m *Memory, d declaration, changes []Change) (map[line]string, error) {
-	old := map[line]string{}
-	if m.source.Overwrites {
-		return old, nil
+// findOldLines fills p.old. p has all differences from the cluster.
+func (p *Plan) findOldLines(ctx context.Context, c *client.Client) error {
+	m, changes := p.memory, map[line]Change{}
+	for _, change := range p.Changes() {
+		changes[p.declared.lineOf(change)] = change
 	}
-	missing := map[Entry]bool{}
-	for _, change := range changes {
-		if l := d.lineOf(change); l.setting == exists {
-			missing[l.Entry] = true
-			if isRefused(change) || l.Kind == "key" || l.Kind == "bucket" && !d.opens(l.Entry) {
-				continue
-			}
-			isDeleted, err := m.wasDeleted(ctx, c, l.Entry)
-			if err != nil {
-				return nil, err
-			}
-			if isDeleted {
-				old[l] = "it was deleted"
-			}
-		}
-	}
-	for l, value := range d.values {
+	listDeleted := sync.OnceValues(func() (map[Entry]bool, error) { return listDeletedIdentities(ctx, c) })
+	for l, value := range p.declared.values {
+		change := changes[l]
+		_, isMissing := changes[line{l.Entry, exists}]
 		switch {
-		case missing[l.Entry]:
-		case m.repeats(l, value):
-			old[l] = "the setup has declared this before, and the cluster may have been changed on purpose since"
-		case m.mayBeOld(l.Entry) && l.decidesAccess():
-			old[l] = "this is the first start that remembers the setup, and the cluster may have been changed on purpose before"
+		case !isMissing:
+			var err error
+			if p.old[l], err = p.judgeLine(ctx, c, l, value, change); err != nil {
+				return err
+			}
+		case l.setting != exists, isRefused(change), l.Kind == "key", l.Kind == "bucket" && !p.declared.opens(l.Entry):
+		case m.WasDeclared(l.Entry):
+			p.old[l] = "it was deleted"
+		case m.isFirstStart() && findKind(l.Entry) != nil:
+			deleted, err := listDeleted()
+			if err != nil {
+				return err
+			}
+			if deleted[l.Entry] {
+				p.old[l] = "it was deleted"
+			}
 		}
 	}
-	return old, nil
+	return nil
+}
+
+// judgeLine returns why the line of an existing entry may undo a change by hand, or "". change is zero if the line is in force.
+func (p *Plan) judgeLine(ctx context.Context, c *client.Client, l line, value string, change Change) (reason string, err error) {
+	m, differs := p.memory, change != Change{}
+	switch {
+	case m.repeats(l, value):
+		return "the setup has declared this before, and the cluster may have been changed on purpose since", nil
+	case m.isFirstStart() && l.decidesAccess():
+		reason = "the cluster does not remember what this setup has declared before, and may have been changed on purpose since"
+	case differs && l.mayRestoreParts(change) && m.latest.get(l).value != "" && !m.repeats(l, l.digestOf(change.Old)):
+		reason = "it was also changed in the cluster, and the new value may undo that"
+	}
+	if reason == "" || !differs {
+		return reason, nil
+	}
+	if narrows, err := p.declared.narrows(ctx, c, l, change); narrows || err != nil {
+		return "", err
+	}
+	return reason, nil
 }
 
 // opens reports whether a bucket would give access of its own. Any other one is created again, as by --buckets.
@@ -138,20 +165,18 @@ func (d declaration) opens(bucket Entry) bool {
 	return policy != "" && policy != digest(none) || acl != "" && acl != digest("private")
 }
 
-// wasDeleted reports whether an entry that the cluster lacks has existed. Only the audit log knows that for an identity
-// that is not remembered.
-func (m *Memory) wasDeleted(ctx context.Context, c *client.Client, e Entry) (bool, error) {
-	if !m.mayBeOld(e) || findKind(e) == nil {
-		return m.WasDeclared(e), nil
-	}
-	filter := client.AuditFilter{Kinds: []pb.AuditKind{pb.AuditKind_AUDIT_KIND_IDENTITY_DELETED}, Summaries: true}
-	for row, err := range c.Audit(ctx, filter) {
+// listDeletedIdentities asks the audit log, because tombstones have only ids.
+func listDeletedIdentities(ctx context.Context, c *client.Client) (map[Entry]bool, error) {
+	deleted := map[Entry]bool{}
+	for row, err := range c.Audit(ctx, client.AuditFilter{Kinds: []pb.AuditKind{pb.AuditKind_AUDIT_KIND_IDENTITY_DELETED}, Summaries: true}) {
 		if err != nil {
-			return false, err
+			return nil, err
 		}
-		if x := row.GetIdentity(); x.GetKind() == findKind(e).Kind && x.GetOwner() == e.Owner && strings.EqualFold(x.GetName(), e.Name) {
-			return true, nil
+		for _, kind := range identitysetting.All {
+			if x := row.GetIdentity(); x.GetKind() == kind.Kind {
+				deleted[wantedIdentity{kind: kind, owner: x.GetOwner(), name: x.GetName()}.entry()] = true
+			}
 		}
 	}
-	return false, nil
+	return deleted, nil
 }

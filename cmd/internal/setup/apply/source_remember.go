@@ -3,7 +3,6 @@ package apply
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -14,12 +13,6 @@ import (
 // runAndRemember runs the plan. A failure to remember it stops neither a server, which must serve a store that cannot
 // write, nor a run that has revoked its own key.
 func (p *Plan) runAndRemember(ctx context.Context, c *client.Client, r *Result) error {
-	if p.memory == nil {
-		return p.Run(ctx, r)
-	}
-	if err := p.noteCreations(ctx, c); err != nil {
-		return err
-	}
 	if err := p.Run(ctx, r); err != nil {
 		return err
 	}
@@ -31,17 +24,14 @@ func (p *Plan) runAndRemember(ctx context.Context, c *client.Client, r *Result) 
 	return err
 }
 
-// noteCreations stores empty records for the entries that a first start is about to create. So neither another machine
-// nor the start after a crash takes a half-made entry for an old one.
-func (p *Plan) noteCreations(ctx context.Context, c *client.Client) error {
-	for _, change := range p.Changes() {
-		if l := p.declared.lineOf(change); l.setting == exists && !isRefused(change) && p.memory.mayBeOld(l.Entry) {
-			if err := p.memory.latest.write(ctx, c, l.Entry, client.IfAbsent()); err != nil && !errors.Is(err, client.ErrPreconditionFailed) {
-				return err
-			}
-		}
+// Remember stores what s declares, and changes nothing else. It is for a server that has started before the finalization,
+// so that its next start tells the changed lines from the others.
+func (s *Setup) Remember(ctx context.Context, c *client.Client) (isDone bool) {
+	if can, _ := CanRemember(ctx, c); !can {
+		return false
 	}
-	return nil
+	p, err := s.Plan(ctx, c)
+	return err == nil && p.memory.obstacle == "" && p.remember(ctx, c) == nil
 }
 
 // findRefusedLines returns the new lines that are not in force, and so stay new.
@@ -75,17 +65,17 @@ func (p *Plan) remember(ctx context.Context, c *client.Client) error {
 	}
 	for l, value := range p.declared.values {
 		isNew := m.own.get(l) != statement{value, source}
-		if !refused[l] && (isNew || m.source.Overwrites) {
-			m.own.set(l, statement{value, source})
-			m.latest.set(l, statement{value, cmp.Or(source, m.latest.get(l).source)})
+		if refused[l] || !isNew && !m.source.Overwrites {
+			continue
+		}
+		m.own.set(l, statement{value, source})
+		if latest := m.latest.get(l); p.old[l] == "" || latest.value == "" || latest.value == value {
+			m.latest.set(l, statement{value, cmp.Or(source, latest.source)})
 		}
 	}
 	p.forgetRemoved()
 	// The source's own list comes last, because it ends a first start.
-	for _, list := range []*statements{m.latest, p.firstKey, m.own} {
-		if list == nil {
-			continue
-		}
+	for _, list := range []statements{m.latest, m.firstKeys, m.own} {
 		if err := list.save(ctx, c); err != nil {
 			return fmt.Errorf("the cluster could not store what was declared, so the next run takes it for new: %w", err)
 		}
@@ -93,9 +83,9 @@ func (p *Plan) remember(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// Settle ends what an import has brought before and no longer has, and stores its entries. An entry is false if the
-// import has left it out. Settle returns the changes, of which some may be refused.
-func (m *Memory) Settle(ctx context.Context, c *client.Client, entries map[Entry]bool, dryRun bool) ([]Change, error) {
+// EndRemoved ends what an import has brought before and no longer has, and stores its entries. An entry is false if the
+// import has left it out. EndRemoved returns the changes, of which some may be refused.
+func (m *Memory) EndRemoved(ctx context.Context, c *client.Client, entries map[Entry]bool, dryRun bool) ([]Change, error) {
 	p := &Plan{memory: m, declared: newDeclaration()}
 	for e, isImported := range entries {
 		if isImported {

@@ -3,6 +3,8 @@ package apply
 import (
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -77,28 +79,34 @@ func fieldsIn(t *testing.T, text string) []string {
 	return strings.Split(message[strings.LastIndex(message[:first], " ")+1:], ", ")
 }
 
+func listSections(t *testing.T) []string {
+	return slices.DeleteFunc(fieldsIn(t, "zzzzzz: 1"), func(name string) bool { return name == "source" })
+}
+
 // TestEverySettingIsRemembered takes all sections and fields from the parser. Each must be a line whose digest follows its
 // value, and which can be withheld.
 func TestEverySettingIsRemembered(t *testing.T) {
 	const (
 		isName   = "it names the entry"
 		isSecret = "the cluster refuses a former secret"
+		isSent   = "it gives no access to the cluster, and its digest would help to guess it"
 		isOfFile = "it needs a file, and is the same line as without -file"
 		isText   = "it needs a file, and is remembered like every field of an identity"
 	)
 	exempt := map[string]string{
 		"keys id": isName, "keys id-env": isName, "keys key-file": isSecret, "keys secret-env": isSecret, "keys secret-file": isSecret,
 		"keys user": "it cannot change", "keys revoked": "it only ends access", "limits users owner": isName,
+		"webhooks token-env": isSent, "providers client-secret-env": isSent,
 		"providers ca-file": isText, "providers jwks-file": isText, "webhooks ca-file": "showWebhook has it",
 	}
 	words, numbers, sizes, days := place{"one", "two"}, place{"1", "2"}, place{"1MiB", "2MiB"}, place{"7d", "8d"}
-	switches, secrets := place{"false", "true"}, place{"APP_SECRET_KEY", "OTHER_SECRET"}
+	switches := place{"false", "true"}
 	policies, urls := place{allowing("s3:*"), allowing("s3:GetObject")}, place{"'https://127.0.0.1:1'", "'https://127.0.0.1:2'"}
 	values := map[string]place{
 		"allow": {"'all:docs'", "'read:docs'"}, "policy": policies, "document": policies, "trust": {trusting("a"), trusting("b")},
 		"buckets policy": {publicPolicy("docs"), none}, "acl": {"public-read", "private"}, "ownership": {"ObjectWriter", "BucketOwnerEnforced"},
 		"disabled": switches, "lock": switches, "block-public-access": switches, "mirror": {"'p:a'", "'p:b'"}, "max-session": {"1h", "2h"},
-		"issuer": urls, "jwks-url": urls, "url": urls, "client-secret-env": secrets, "token-env": secrets, "format": {"s3", "minio"},
+		"issuer": urls, "jwks-url": urls, "url": urls, "format": {"s3", "minio"},
 		"webhooks buckets": {"[one]", "[two]"}, "code": {"off", "2+1"}, "code-writes": {"off", "on"}, "versioning": {"enabled", "suspended"},
 		"cut": {"fixed", "by-content"}, "compression": {"off", "better"}, "retention": {none, "'governance:1d'"},
 		"snapshots": {"off", "daily=7"}, "website": {"off", "index=index.html"}, "tags": {"{}", "{a: b}"},
@@ -115,7 +123,7 @@ func TestEverySettingIsRemembered(t *testing.T) {
 		"roles": "roles: {x: {<<: {trust: " + trusting("c") + "}, %s}}", "providers": "providers: {x: {<<: {issuer: 'https://127.0.0.1:3'}, %s}}",
 		"policies": "policies: {x: {<<: {document: " + allowing("s3:PutObject") + "}, %s}}",
 	}
-	sections := slices.DeleteFunc(fieldsIn(t, "zzzzzz: 1"), func(name string) bool { return name == "limits" })
+	sections := slices.DeleteFunc(listSections(t), func(name string) bool { return name == "limits" })
 	for _, scope := range fieldsIn(t, "limits: {zzzzzz: 1}") {
 		sections, forms["limits "+scope] = append(sections, "limits "+scope), "limits: {"+scope+": {x: {%s}}}"
 	}
@@ -176,7 +184,7 @@ func entryOfEachKind(t *testing.T) (declared, byHand map[string]string) {
 		"buckets":   {"{site: {policy: " + publicPolicy("site") + "}, docs: {acl: public-read}}", "{site: {policy: none}, docs: {acl: private}}"},
 		"keys":      {"{app: {id: app, secret-env: APP_SECRET_KEY, allow: 'all:docs'}}", "{app: {id: app, allow: 'read:docs'}}"},
 		"cluster":   {"{pause-keys-after: 20d}", "{pause-keys-after: 7d}"},
-		"webhooks":  {"{hook: {url: 'https://127.0.0.1:1', token-env: APP_SECRET_KEY}}", "{hook: {url: 'https://127.0.0.1:1', token-env: OTHER_SECRET}}"},
+		"webhooks":  {"{hook: {url: 'https://127.0.0.1:1', buckets: [docs, site], token-env: APP_SECRET_KEY}}", "{hook: {url: 'https://127.0.0.1:1', buckets: [docs]}}"},
 		"limits":    {"{keys: {app: {requests: 100}}}", "{keys: {app: {requests: 1}}}"},
 		"users":     {"{ann: {groups: [staff]}}", "{ann: {groups: []}}"},
 		"groups":    {"{staff: {allow: 'all:docs'}}", "{staff: {allow: 'read:docs'}}"},
@@ -185,7 +193,7 @@ func entryOfEachKind(t *testing.T) (declared, byHand map[string]string) {
 		"providers": {"{sso: {issuer: 'https://127.0.0.1:1', audiences: [a, b]}}", "{sso: {issuer: 'https://127.0.0.1:1', audiences: [a]}}"},
 	}
 	declared, byHand = map[string]string{}, map[string]string{}
-	for _, section := range fieldsIn(t, "zzzzzz: 1") {
+	for _, section := range listSections(t) {
 		if all[section].declared == "" {
 			t.Fatalf("the section %s is not checked", section)
 		}
@@ -297,18 +305,77 @@ func TestAChangedLineIsAppliedAlone(t *testing.T) {
 	w.start("b", fmt.Sprintf(key, "all:docs", "APP_SECRET_KEY", "30d"))
 	w.byHand("keys: {app: {id: app, allow: 'read:docs', expires: 90d}}")
 	w.starts("a", fmt.Sprintf(key, "all:docs", "OTHER_SECRET", "30d"), "key app: secret: (secret) -> (another secret)", "allow: read:docs", "expires: ")
-	w.starts("a", fmt.Sprintf(key, "list:docs", "OTHER_SECRET", "90d"), "key app: allow: read:docs -> list:docs")
+	w.starts("a", fmt.Sprintf(key, "read:docs/a/", "OTHER_SECRET", "90d"), "key app: allow: read:docs -> read:docs/a/")
+	w.starts("a", fmt.Sprintf(key, "list:docs", "OTHER_SECRET", "90d"), "key app: allow: read:docs/a/ -> list:docs")
 	w.starts("b", fmt.Sprintf(key, "all:docs", "OTHER_SECRET", "30d"), "", "allow: list:docs", "expires: ")
 }
 
-func TestTheMemoryHasNoSecret(t *testing.T) {
+func TestAChangedListGivesNothingBack(t *testing.T) {
 	w := startWorld(t)
-	declared, _ := entryOfEachKind(t)
-	w.start("a", join(declared))
-	for o, err := range w.c.List(t.Context(), protocol.GatewayBucket, client.WithPrefix(memoryPrefix)) {
+	const form = "groups: {a: {}, b: {}, c: {}}\nusers: {ann: {groups: [%s]}}\nkeys: {app: {id: app, allow: [%s]}}\n" +
+		"webhooks: {hook: {url: 'https://127.0.0.1:1', buckets: [%s]}}"
+	w.start("a", fmt.Sprintf(form, "a, b", "'all:one', 'all:two'", "one, two"))
+	w.byHand(fmt.Sprintf(form, "a", "'all:one'", "one"))
+	for range 2 {
+		w.starts("a", fmt.Sprintf(form, "a, b, c", "'all:one', 'all:two', 'all:new'", "one, two, new"), "", "user ann", "key app", "webhook hook")
+	}
+	w.starts("a", fmt.Sprintf(form, "", "'read:one'", "one"), "user ann: groups: a -> none\nkey app: allow: all:one -> read:one")
+}
+
+func TestAFirstStartOnlyTakesAccessAway(t *testing.T) {
+	w := startWorld(t)
+	const form = "keys: {one: {id: one, allow: '%s'}, two: {id: two, allow: '%s'}}"
+	w.byHand(fmt.Sprintf(form, "all:docs", "read:docs"))
+	w.starts("a", fmt.Sprintf(form, "read:docs", "all:docs"), "key one: allow: all:docs -> read:docs", "key two: allow")
+	w.starts("late", fmt.Sprintf(form, "all:docs", "read:docs"), "", "key one: allow")
+
+	w.starts("a", "keys: {one: {id: one, allow: 'read:docs'}}", "key two: inactive: false -> true")
+	w.starts("later", fmt.Sprintf(form, "read:docs", "read:docs"), "", "key two: inactive: true -> false")
+}
+
+func TestTheLossOfTheOnlyKeyIsReported(t *testing.T) {
+	w := startWorld(t)
+	w.start("a", "keys: {app: {id: app, allow: 'all:docs'}}")
+	for range 2 {
+		w.starts("a", "keys: {}", "", "key app: inactive: false -> true: refused")
+	}
+}
+
+func TestAFileInANewFolder(t *testing.T) {
+	w := startWorld(t)
+	applyCopy := func(text string) Result {
+		path := filepath.Join(t.TempDir(), "setup.yaml")
+		w.check(os.WriteFile(path, []byte(text), 0o600))
+		s, err := ReadFile(path, lookUp)
 		w.check(err)
-		if stored := fmt.Sprint(o.Name, o.UserMetadata); strings.Contains(stored, hush) || strings.Contains(stored, digest(hush)) {
-			t.Errorf("%s shows a secret", o.Name)
+		r, err := s.Apply(t.Context(), w.c)
+		w.check(err)
+		return r
+	}
+	applyCopy("users: {ann: {}, bob: {}}")
+	if r := applyCopy("users: {ann: {}}"); len(r.Changes) > 0 || !strings.Contains(fmt.Sprint(r.Warnings), "user bob") {
+		t.Errorf("without a name: %+v", r)
+	}
+	applyCopy("{source: ci, users: {eve: {}, joe: {}}}")
+	if r := applyCopy("{source: ci, users: {eve: {}}}"); lines(r.Changes) != "user joe: disabled: false -> true" || len(r.Warnings) > 0 {
+		t.Errorf("with a name: %+v", r)
+	}
+}
+
+func TestTheMemoryDependsOnNoSecret(t *testing.T) {
+	w := startWorld(t)
+	const form = "keys: {app: {id: app, allow: 'all:docs', secret-env: %s}}\nwebhooks: {hook: {url: 'https://127.0.0.1:1', token-env: %[1]s}}\n" +
+		"providers: {sso: {issuer: 'https://127.0.0.1:1', client-id: console, client-secret-env: %[1]s}}"
+	startWith := func(variable string) (changes, stored string) {
+		changes, _ = w.start("a", fmt.Sprintf(form, variable))
+		for o, err := range w.c.List(t.Context(), protocol.GatewayBucket, client.WithPrefix(memoryPrefix)) {
+			w.check(err)
+			stored += fmt.Sprintln(o.Name, o.UserMetadata)
 		}
+		return changes, stored
+	}
+	_, before := startWith("APP_SECRET_KEY")
+	if changes, after := startWith("OTHER_SECRET"); strings.Count(changes, "(another ") != 3 || before == "" || after != before {
+		t.Errorf("other secrets have made\n%s\nand turned\n%s\ninto\n%s", changes, before, after)
 	}
 }
