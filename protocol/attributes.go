@@ -8,6 +8,9 @@ import (
 // DefaultOwner owns every bucket and key that names no owner.
 const DefaultOwner = "ashlar"
 
+// ImportOwner owns a bucket while the import of an export has closed it.
+const ImportOwner = "ashlar-import"
+
 // Groups that an entry of an access control list (ACL) can name in place of an owner.
 const (
 	// Everybody includes requests without a key.

@@ -47,6 +47,11 @@ func testOwners(t *testing.T, w *world) {
 	alice.must(200, "PUT", "/owners/private", "secret")
 	alice.must(200, "PUT", "/owners/public", "open", "X-Amz-Acl", "public-read")
 	alice.must(200, "PUT", "/owners/signed", "open", "X-Amz-Acl", "authenticated-read")
+	_, atPrivateGateway := w.share(s3.Config{})
+	for _, path := range []string{"/owners/public", "/owners/signed"} {
+		bob.must(200, "GET", path, "")
+		w.has(atPrivateGateway.must(403, "GET", path, ""), "--allow-public")
+	}
 	// Only somebody with a key may decide that a browser takes an object for a page.
 	if got := alice.anonymous("GET", "/owners/public?response-content-type=text/html", ""); got.code() != "InvalidRequest" {
 		t.Errorf("another content type without a key: %d %v", got.status, got.header)

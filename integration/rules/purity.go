@@ -14,7 +14,7 @@ var PureRooms = []string{
 	"internal/cluster/featurelevel", "internal/backup/fingerprint", "internal/cluster/splitbrain", "internal/security/identities",
 	"internal/network/links", "internal/cluster/pbversion", "internal/text", "protocol", "protocol/access", "protocol/lifecycle",
 	"protocol/retention", "metaserver/state", "metaserver/state/placement", "metaserver/schedule", "metaserver/dispatch/nodememory",
-	"metaserver/schedule/gc", "metaserver/mirror", "metaserver/replica/succession", "metaserver/replica/suffrage",
+	"metaserver/schedule/gc", "metaserver/mirror", "metaserver/replica/succession", "metaserver/replica/suffrage", "internal/s3/slashes",
 }
 
 // pureStd are the packages of the standard library that pure code may use, because they

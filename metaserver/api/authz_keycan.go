@@ -20,7 +20,7 @@ const maxFacts = 64
 var sourceNames = map[access.Source]string{
 	access.ByNothing: "nothing", access.ByOtherOwner: "other-owner", access.ByPublicAccessBlock: "public-access-block", access.ByDefault: "default",
 	access.ByGrant: "grant", access.ByKeyPolicy: "key-policy", access.ByBucketPolicy: "bucket-policy",
-	access.ByBucketACL: "bucket-acl", access.ByObjectACL: "object-acl", access.ByObjectOwner: "object-owner",
+	access.ByBucketACL: "bucket-acl", access.ByObjectACL: "object-acl", access.ByObjectOwner: "object-owner", access.ByGateway: "gateway",
 	access.ByPolicy: "policy", access.ByLimit: "limit", access.ByOwnRights: "own-rights", access.ByTrustPolicy: "trust-policy",
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"github.com/ashlar/ashlar/internal/s3/slashes"
 	"github.com/ashlar/ashlar/metaserver/state"
-	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -48,7 +47,7 @@ func findMixedNames(r state.Reader, bucket string, isLikeMinIO bool) (*slashes.M
 	if err != nil || len(long.GetObjects()) == 0 {
 		return nil, err
 	}
-	if rule, err := findSlashRule(r, bucket); err != nil || !rule.Drops(isLikeMinIO) {
+	if rule, err := state.SlashRule(r, bucket); err != nil || !rule.Drops(isLikeMinIO) {
 		return nil, err
 	}
 	if long, err = state.ListObjects(r, &pb.ListRequest{Bucket: bucket, Prefix: "/", Delimiter: "/", Limit: maxComparedFolders}); err != nil {
@@ -93,30 +92,10 @@ func findSplitFolder(r state.Reader, bucket, prefix string) (string, error) {
 	return folder, err
 }
 
-// addSlashRule lets exports and replicas take a bucket's rule along. The clients of gateways do not need the lookup. Until the
-// upgrade is finalized, release 0.10 must be able to read an export.
+// addSlashRule lets exports and replicas take a bucket's rules along. The clients of gateways make no copies.
 func addSlashRule(d *decider, r state.Reader, info *pb.BucketInfo) error {
 	if d != nil && d.caller.via != nil {
 		return nil
 	}
-	cluster, err := state.ClusterRow(r)
-	if err != nil || cluster.GetSettings().GetFeatureLevel() < state.OwnersLevel {
-		return err
-	}
-	rule, err := findSlashRule(r, info.Bucket)
-	info.SlashRule = string(rule)
-	return err
-}
-
-func findSlashRule(r state.Reader, bucket string) (slashes.Rule, error) {
-	found, err := state.LookupObject(r, &pb.LookupRequest{Bucket: protocol.GatewayBucket, Name: slashes.RecordPrefix + bucket, StatOnly: true})
-	if protocol.KindOf(err) == protocol.NotFound {
-		return slashes.Undecided, nil
-	}
-	for _, m := range found.GetObject().GetUserMetadata() {
-		if m.GetKey() == slashes.RecordKey {
-			return slashes.Rule(m.GetValue()), nil
-		}
-	}
-	return slashes.Undecided, err
+	return state.DescribeForCopies(r, info)
 }

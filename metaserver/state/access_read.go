@@ -40,9 +40,7 @@ func setAccessRules(rules *access.Bucket, bucket string, settings []*pb.BucketSe
 	if !rules.IsStandby {
 		return
 	}
-	var standby pb.Standby
-	at := slices.IndexFunc(settings, func(s *pb.BucketSetting) bool { return s.Kind == kindStandby })
-	_ = standby.UnmarshalVT(settings[at].Value) // If it is malformed, the rules deny everything already.
+	standby := standbyOf(settings...) // If it is malformed, the rules deny everything already.
 	var source access.Bucket
 	setRulesOrDenyAll(&source, bucket, standby.GetSource().GetSettings())
 	if slices.Contains(standby.Unknown, pb.SettingKind_SETTING_KIND_POLICY) {

@@ -56,6 +56,7 @@ func (a *applier) createBucket(q *pb.BucketCreateRequest) *record.Result {
 		a.addCode(&record.PutBucket{Code: row.Code})
 	}
 	a.storeNewBucket(q.Bucket, row, q.Change, changed)
+	a.followSlashRule(q.Bucket, q.Change)
 	if storage != nil {
 		return a.storeStorage(row, storage)
 	}
@@ -122,6 +123,7 @@ func (a *applier) updateBucket(q *pb.BucketUpdateRequest) *record.Result {
 	if len(changed) > 0 {
 		a.storeChange(q.Bucket, row, q.Change)
 		a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_BUCKET_CHANGED, Bucket: q.Bucket, Changed: changed})
+		a.followSlashRule(q.Bucket, q.Change)
 	}
 	if storage != nil {
 		return a.storeStorage(row, storage)

@@ -260,7 +260,7 @@ func FindFormerAccess(r Reader, c *record.Cluster, bucket string, at *pb.Version
 	} else if d, _ = a.findLastDeletion(bucket, at); d == nil || !a.isAbsent(bucket) { // too far back: no rules either
 		return former, a.err
 	}
-	former.Rules = &access.Bucket{Owner: BucketOwner(d.Row), IsVersioned: HasVersioning(d.Row)}
+	former.Rules = &access.Bucket{Owner: BucketOwner(d.Row), PreviousOwners: d.Row.GetPreviousOwners(), IsVersioned: HasVersioning(d.Row)}
 	setAccessRules(former.Rules, bucket, d.Settings)
 	return former, a.err
 }

@@ -86,7 +86,9 @@ func (a *applier) forkBucket(q *pb.BucketForkRequest) *record.Result {
 	inheritStorage(row, source)
 	job.Copy.At, row.UnfinishedFork = pin.At, &pb.UnfinishedFork{Source: q.Bucket, Job: VersionToPB(begun)}
 	a.storeNewBucket(q.ToBucket, row, change, append(changed, "fork of "+q.Bucket+" at version "+VersionFromPB(pin.At).String()))
-	return a.storeNewJob(job, pb.AuditKind_AUDIT_KIND_PREFIX_COPY)
+	result := a.storeNewJob(job, pb.AuditKind_AUDIT_KIND_PREFIX_COPY)
+	a.copySlashRule(q.Bucket, q.ToBucket)
+	return result
 }
 
 func guardForkSource(bucket string, row *record.Bucket) error {

@@ -11,7 +11,8 @@ import (
 
 // A bucket that gets a new owner is closed to the previous one. An ACL has an entry for its owner, so the bucket's ACL is
 // rewritten. The objects can be too many for that, so the row lists the previous owners, whose full control of an object
-// then has no effect. The proposer checks the policy, because apply parses none.
+// then has no effect, also in the copies of the bucket.
+// The proposer checks the policy, because apply parses none.
 
 // OwnersLevel is the feature level from which nothing passes from one owner of a bucket to the next, and reserved names
 // pass from one cluster to another.
@@ -24,15 +25,12 @@ const maxPreviousOwners = 32
 func BucketOwner(row *record.Bucket) string { return cmp.Or(row.GetOwner(), protocol.DefaultOwner) }
 
 func changeOwner(a *applier, bucket string, row *record.Bucket, c *pb.BucketChange) ([]string, error) {
-	owner := cmp.Or(c.GetOwner(), protocol.DefaultOwner)
-	if c.Owner == nil || owner == BucketOwner(row) {
-		return nil, nil
+	owner := BucketOwner(row)
+	if c.Owner != nil {
+		owner = cmp.Or(*c.Owner, protocol.DefaultOwner)
 	}
-	if a.level() >= OwnersLevel && IsCreated(a.bucketRow(bucket)) {
-		if err := a.guardHandover(bucket, row, owner); err != nil {
-			return nil, err
-		}
-		row.PreviousOwners = append(slices.DeleteFunc(row.PreviousOwners, func(o string) bool { return o == owner }), BucketOwner(row))
+	if err := a.notePreviousOwners(bucket, row, c, owner); err != nil || owner == BucketOwner(row) {
+		return nil, err
 	}
 	if row.Owner = owner; owner == protocol.DefaultOwner {
 		row.Owner = ""
@@ -41,18 +39,40 @@ func changeOwner(a *applier, bucket string, row *record.Bucket, c *pb.BucketChan
 	return []string{"owner " + owner}, nil
 }
 
-// guardHandover keeps a bucket and its published snapshots with one owner.
-func (a *applier) guardHandover(bucket string, row *record.Bucket, owner string) error {
-	if len(row.PreviousOwners) >= maxPreviousOwners && !slices.Contains(row.PreviousOwners, owner) {
+// notePreviousOwners lists in row who has had the bucket before owner, here or at its source.
+func (a *applier) notePreviousOwners(bucket string, row *record.Bucket, c *pb.BucketChange, owner string) error {
+	if a.level() < OwnersLevel {
+		return nil
+	}
+	previous := slices.Concat(row.PreviousOwners, standbyOf(c.Settings...).GetSource().GetPreviousOwners())
+	if HasSetting(row, kindStandby) { // It may have been stored at a lower feature level.
+		stored, err := BucketSetting(a, bucket, kindStandby)
+		a.noteError(err)
+		previous = append(previous, standbyOf(&pb.BucketSetting{Kind: kindStandby, Value: stored.GetValue()}).GetSource().GetPreviousOwners()...)
+	}
+	if owner != BucketOwner(row) && IsCreated(a.bucketRow(bucket)) {
+		if err := a.guardHandover(bucket, row, owner); err != nil {
+			return err
+		}
+		previous = append(previous, BucketOwner(row))
+	}
+	slices.Sort(previous)
+	row.PreviousOwners = slices.DeleteFunc(slices.Compact(previous), func(o string) bool { return o == owner || o == protocol.ImportOwner })
+	if len(row.PreviousOwners) > maxPreviousOwners && owner != protocol.ImportOwner {
 		return protocol.Errorf(protocol.LimitExceeded,
 			"bucket %s has had %d other owners, which is the limit; run `ashlar bucket fork %[1]s NEW --owner %[3]s`", bucket, maxPreviousOwners, owner)
 	}
+	return nil
+}
+
+// guardHandover keeps a bucket and its published snapshots with one owner. An import only holds the bucket for a while.
+func (a *applier) guardHandover(bucket string, row *record.Bucket, owner string) error {
 	if row.Shows != nil && BucketOwner(a.bucketRow(row.Shows.Bucket)) != owner {
 		return protocol.Errorf(protocol.PreconditionFailed,
 			"bucket %s is a published snapshot, and must have the owner of bucket %s; share it with `ashlar bucket set %[1]s --policy FILE`",
 			bucket, row.Shows.Bucket)
 	}
-	if a.cluster.PublishedBuckets == 0 {
+	if a.cluster.PublishedBuckets == 0 || owner == protocol.ImportOwner {
 		return nil
 	}
 	all, err := Snapshots(a, bucket)
@@ -100,13 +120,41 @@ func (a *applier) handOverACL(bucket string, row *record.Bucket, c *pb.BucketCha
 	a.storeSetting(bucket, row, next)
 }
 
+// isLeftByOther reports whether a name has the settings of a deleted bucket that belonged to somebody other than owner.
+func isLeftByOther(row *record.Bucket, owner string) bool {
+	return row.SettingsLeftBy != "" && row.SettingsLeftBy != cmp.Or(owner, protocol.DefaultOwner)
+}
+
 // dropSettingsOfOtherOwner removes from the row of a new bucket what the deleted bucket of another owner has left to the name.
 func (a *applier) dropSettingsOfOtherOwner(bucket string, row *record.Bucket, c *pb.BucketChange) {
-	if row.SettingsLeftBy == "" || row.SettingsLeftBy == cmp.Or(c.GetOwner(), protocol.DefaultOwner) {
+	if !isLeftByOther(row, c.GetOwner()) {
 		return
 	}
 	row.TrashKeepMs, row.QuotaBytes, row.QuotaObjects = 0, 0, 0
 	if !a.isConverting(bucket) { // A conversion keeps its target until it ends.
 		copyRedundancy(row, &record.Bucket{})
+	}
+}
+
+// wouldInherit reports whether the next object would make an implicit bucket with another owner's trash period or quota.
+// While that owner's objects are in the trash, the name is still that owner's.
+func (a *applier) wouldInherit(bucket string) bool {
+	row := a.peekBucketRow(bucket)
+	hasSettings := row.TrashKeepMs > 0 || hasQuota(row)
+	return hasSettings && isLeftByOther(row, protocol.DefaultOwner) && row.FormerOwner == "" && a.isAbsent(bucket)
+}
+
+// beginImplicitBucket runs before a new name gets an object. The redundancy stays, because that object is written for it, and a
+// deleted bucket leaves none that is weaker than the cluster's.
+func (a *applier) beginImplicitBucket(bucket string) {
+	if a.level() < OwnersLevel || !a.wouldInherit(bucket) {
+		return
+	}
+	row := a.bucketRow(bucket)
+	hadTrash := row.TrashKeepMs > 0
+	row.TrashKeepMs, row.QuotaBytes, row.QuotaObjects = 0, 0, 0
+	a.storeBucket(bucket, row)
+	if hadTrash {
+		a.switchHorizon(bucket, false)
 	}
 }

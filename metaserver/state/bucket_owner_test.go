@@ -53,6 +53,24 @@ func TestPublishedSnapshotKeepsTheOwnerOfItsBucket(t *testing.T) {
 	c.mustApply(updateBucketCommand("docs", shop))
 }
 
+func TestImplicitBucketInheritsNothingFromAnotherOwner(t *testing.T) {
+	for _, owner := range []string{"web", protocol.DefaultOwner} {
+		c := newCopierAt(t, state.OwnersLevel, 3)
+		b, inherits := bucketTest{c.machine}, owner == protocol.DefaultOwner
+		b.mustApply(createBucketCommand("docs", &pb.BucketChange{Owner: &owner, QuotaBytes: new(uint64(1))}))
+		b.setTrash("docs", 1000)
+		b.mustApply(deleteBucketCommand("docs"))
+		if inherits {
+			c.wantRefusal(protocol.QuotaExceeded, sizedCommit("docs", "a", 2))
+		} else {
+			c.mustApply(sizedCommit("docs", "a", 2))
+		}
+		if info := b.bucketInfo("docs"); (info.TrashKeepMs > 0) != inherits || (info.GetQuota().GetBytes() > 0) != inherits {
+			t.Errorf("after a bucket of %s, the name has %v", owner, info)
+		}
+	}
+}
+
 func TestNameLeavesItsSettingsToTheSameOwner(t *testing.T) {
 	for _, owner := range []string{"web", "shop", protocol.DefaultOwner} {
 		b := newOwnersTest(t)

@@ -233,6 +233,9 @@ func (a *applier) commitObject(q *pb.CommitRequest) *record.Result {
 // placeObject stores an object under its name, at a new log version. old is the current object, or nil. It returns the
 // new version id, which is empty if the bucket's versioning is off.
 func (a *applier) placeObject(bucket, name string, object, old *record.Object, details *eventDetails) (id string) {
+	if old == nil {
+		a.beginImplicitBucket(bucket)
+	}
 	versioning := versioningFor(object, a.versioningOf(bucket))
 	a.avoidImportedID(bucket, name, object, versioning)
 	a.beginVersion(object, versioning)

@@ -131,7 +131,7 @@ func (a *applier) chargedBucket(w write) string {
 
 func (a *applier) guardBucketQuota(w write, bucket string) error {
 	row := a.bucketRow(bucket)
-	if !hasQuota(row) {
+	if !hasQuota(row) || a.wouldInherit(bucket) {
 		return nil
 	}
 	used, most := a.usageOf(bucket), w.allowance.limit(quotaOf(row))

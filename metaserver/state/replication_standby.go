@@ -22,6 +22,31 @@ var standbySetting = settingKind{
 	validate: func(_ string, value []byte) error { return decodeSetting("standby", value, &pb.Standby{}) },
 }
 
+// standbyOf returns the standby setting among valid settings. It is empty if there is none.
+func standbyOf(settings ...*pb.BucketSetting) *pb.Standby {
+	standby := &pb.Standby{}
+	if at := slices.IndexFunc(settings, func(s *pb.BucketSetting) bool { return s.GetKind() == kindStandby }); at >= 0 {
+		_ = standby.UnmarshalVT(settings[at].Value)
+	}
+	return standby
+}
+
+// DescribeForCopies adds to the description of a bucket what an export or a second site must take along besides its settings.
+// It adds nothing while release 0.10 must be able to read an export.
+func DescribeForCopies(r Reader, info *pb.BucketInfo) error {
+	cluster, err := ClusterRow(r)
+	if err != nil || cluster.GetSettings().GetFeatureLevel() < OwnersLevel {
+		return err
+	}
+	row, err := BucketRow(r, info.Bucket)
+	if err != nil {
+		return err
+	}
+	rule, err := SlashRule(r, info.Bucket)
+	info.SlashRule, info.PreviousOwners = string(rule), row.PreviousOwners
+	return err
+}
+
 // guardSecondSite refuses the standby setting and the grants for replication below feature level 4, with the same error
 // kinds as older releases.
 func (a *applier) guardSecondSite(c *record.Command) error {

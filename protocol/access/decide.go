@@ -138,7 +138,12 @@ const (
 	ByOwnRights
 	// ByTrustPolicy: a role's trust policy decided the request. Decision.Statement is nil if no statement matched.
 	ByTrustPolicy
+	// ByGateway: a public ACL would allow the request, but its gateway allows no public access.
+	ByGateway
 )
+
+// FactOfPrivateGateway comes with the requests of a gateway that allows no public access. No policy can name it.
+var FactOfPrivateGateway = Fact{Key: "ashlar:private", Value: "true"}
 
 // Decision says whether a request is allowed, and why.
 type Decision struct {
@@ -170,6 +175,8 @@ func (d Decision) String() string {
 		return "the bucket has another owner, and neither its policy nor an ACL allows it"
 	case ByPublicAccessBlock:
 		return "the public access block of the bucket turns off the rule that would allow it"
+	case ByGateway:
+		return "only a public ACL allows it, and the gateway has no --allow-public"
 	case ByDefault:
 		return "it needs no grant, and no policy denies it"
 	case ByGrant:
@@ -507,6 +514,8 @@ func (e *evaluation) decideByACLs(isShutOut bool) (d Decision) {
 		case by == ByObjectACL && e.b.wasOwnersEntry(entry):
 		case entry.IsPublic() && e.b.IgnorePublicACLs:
 			d.By = ByPublicAccessBlock
+		case entry.IsPublic() && slices.Contains(e.p.Facts, FactOfPrivateGateway):
+			d.By = ByGateway
 		default:
 			return Decision{Allowed: true, By: by, Entry: entry}
 		}

@@ -342,8 +342,10 @@ type BucketInfo struct {
 	CutByContent bool `protobuf:"varint,450,opt,name=cut_by_content,json=cutByContent,proto3" json:"cut_by_content,omitempty"`
 	// As in ClusterStatus. It applies if neither block_size nor cut_by_content is set.
 	DefaultBlockSize uint32 `protobuf:"varint,730,opt,name=default_block_size,json=defaultBlockSize,proto3" json:"default_block_size,omitempty"`
-	// What a leading slash means to S3 clients (package slashes), for copies of the bucket. Only BucketGetAnswer has it.
-	SlashRule string `protobuf:"bytes,1530,opt,name=slash_rule,json=slashRule,proto3" json:"slash_rule,omitempty"`
+	// Only BucketGetAnswer has these two, for copies of the bucket, which take them from their standby setting: what a leading
+	// slash means to S3 clients (package slashes), and the owners from whom the bucket was handed over.
+	SlashRule      string   `protobuf:"bytes,1530,opt,name=slash_rule,json=slashRule,proto3" json:"slash_rule,omitempty"`
+	PreviousOwners []string `protobuf:"bytes,1531,rep,name=previous_owners,json=previousOwners,proto3" json:"previous_owners,omitempty"`
 	// How clients should compress new blocks.
 	Compression Compression `protobuf:"varint,731,opt,name=compression,proto3,enum=ashlar.v1.Compression" json:"compression,omitempty"`
 	// Gateways write large objects as stripes of code, without copies.
@@ -557,6 +559,13 @@ func (x *BucketInfo) GetSlashRule() string {
 		return x.SlashRule
 	}
 	return ""
+}
+
+func (x *BucketInfo) GetPreviousOwners() []string {
+	if x != nil {
+		return x.PreviousOwners
+	}
+	return nil
 }
 
 func (x *BucketInfo) GetCompression() Compression {
@@ -2183,7 +2192,8 @@ var File_wire_bucket_proto protoreflect.FileDescriptor
 const file_wire_bucket_proto_rawDesc = "" +
 	"\n" +
 	"\x11wire_bucket.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x15wire_attributes.proto\x1a\x0fwire_lock.proto\x1a\x10wire_quota.proto\x1a\x13wire_snapshot.proto\"\xdf\t\n" +
+	"wire.proto\x1a\x15wire_attributes.proto\x1a\x0fwire_lock.proto\x1a\x10wire_quota.proto\x1a\x13wire_snapshot.proto\"\x89\n" +
+	"\n" +
 	"\n" +
 	"BucketInfo\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\"\n" +
@@ -2219,7 +2229,8 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\x0ecut_by_content\x18\xc2\x03 \x01(\bR\fcutByContent\x12-\n" +
 	"\x12default_block_size\x18\xda\x05 \x01(\rR\x10defaultBlockSize\x12\x1e\n" +
 	"\n" +
-	"slash_rule\x18\xfa\v \x01(\tR\tslashRule\x129\n" +
+	"slash_rule\x18\xfa\v \x01(\tR\tslashRule\x12(\n" +
+	"\x0fprevious_owners\x18\xfb\v \x03(\tR\x0epreviousOwners\x129\n" +
 	"\vcompression\x18\xdb\x05 \x01(\x0e2\x16.ashlar.v1.CompressionR\vcompression\x12 \n" +
 	"\vcode_writes\x18\xd4\x02 \x01(\bR\n" +
 	"codeWrites\x12C\n" +

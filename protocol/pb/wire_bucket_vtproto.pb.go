@@ -48,6 +48,17 @@ func (m *BucketInfo) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.PreviousOwners) > 0 {
+		for iNdEx := len(m.PreviousOwners) - 1; iNdEx >= 0; iNdEx-- {
+			i -= len(m.PreviousOwners[iNdEx])
+			copy(dAtA[i:], m.PreviousOwners[iNdEx])
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.PreviousOwners[iNdEx])))
+			i--
+			dAtA[i] = 0x5f
+			i--
+			dAtA[i] = 0xda
+		}
+	}
 	if len(m.SlashRule) > 0 {
 		i -= len(m.SlashRule)
 		copy(dAtA[i:], m.SlashRule)
@@ -2001,6 +2012,12 @@ func (m *BucketInfo) SizeVT() (n int) {
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if len(m.PreviousOwners) > 0 {
+		for _, s := range m.PreviousOwners {
+			l = len(s)
+			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -3371,6 +3388,38 @@ func (m *BucketInfo) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				return io.ErrUnexpectedEOF
 			}
 			m.SlashRule = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
+		case 1531:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field PreviousOwners", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.PreviousOwners = append(m.PreviousOwners, string(dAtA[iNdEx:postIndex]))
 			iNdEx = postIndex
 		default:
 			iNdEx = preIndex

@@ -142,8 +142,8 @@ func WarnOfUnserved(ctx context.Context, c *client.Client, bucket string) string
 	}
 	policy, err := access.ParseBucketPolicy(read(pb.SettingKind_SETTING_KIND_POLICY), bucket)
 	acl := read(pb.SettingKind_SETTING_KIND_ACL)
-	byPolicy, byACL := err == nil && policy.IsPublic(), hasGrantee(acl, protocol.Everybody)
-	if !byPolicy && (byACL || hasGrantee(acl, protocol.AnyKey)) && IgnoresACLs(ctx, c) {
+	byPolicy, byACL := err == nil && policy.IsPublic(), hasGrantee(acl, protocol.Everybody) || hasGrantee(acl, protocol.AnyKey)
+	if !byPolicy && byACL && IgnoresACLs(ctx, c) {
 		return fmt.Sprintf("the ACL of %s has no effect, because the server has MinIO's rules of access (--minio-access); make the ACL private, and give access with a bucket policy", bucket)
 	}
 	if !byPolicy && !byACL {
@@ -155,7 +155,7 @@ func WarnOfUnserved(ctx context.Context, c *client.Client, bucket string) string
 		return fmt.Sprintf("the public access block of %s overrides its public policy or ACL; `aws s3api delete-public-access-block` removes it", bucket)
 	}
 	if !ListGateways(ctx, c).allowPublic() {
-		return fmt.Sprintf("the bucket %s is public, but no gateway is known to serve requests without a key; start `ashlar server` or `ashlar s3` with --allow-public", bucket)
+		return fmt.Sprintf("the bucket %s is public, but no gateway is known to allow public access; start `ashlar server` or `ashlar s3` with --allow-public", bucket)
 	}
 	return ""
 }

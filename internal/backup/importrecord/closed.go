@@ -5,11 +5,8 @@ import (
 	"strings"
 )
 
-// The import of an export closes a bucket to all but operators, with this owner and a policy whose Id has this prefix.
-const (
-	ClosedOwner  = "ashlar-import"
-	ClosedPolicy = "closed by ashlar import: "
-)
+// ClosedPolicy begins the Id of the policy with which the import of an export closes a bucket to all but operators.
+const ClosedPolicy = "closed by ashlar import: "
 
 // ClosedBy reports whether a bucket policy is that of an import, and returns the import's description.
 func ClosedBy(policy []byte) (description string, isClosed bool) {

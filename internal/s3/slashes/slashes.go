@@ -5,7 +5,7 @@
 //
 // The first gateway that serves a long name records its own rule for the bucket, and all gateways then follow the
 // record, whatever their flags are. The record is an empty object in protocol.GatewayBucket, so it needs no feature level.
-// The description of a bucket has the rule too, so that exports and replicas take it along.
+// The metaservers give the record to every copy of the bucket.
 package slashes
 
 import (
@@ -33,6 +33,9 @@ const (
 	// DroppedInReads is Dropped until the first upload loses a slash.
 	DroppedInReads Rule = "dropped-in-reads"
 )
+
+// IsDecided reports whether r is a rule that this release knows, other than Undecided.
+func (r Rule) IsDecided() bool { return r == Kept || r == Dropped || r == DroppedInReads }
 
 // Drops reports whether a long name can mean the short one.
 func (r Rule) Drops(isLikeMinIO bool) bool {

@@ -3,6 +3,7 @@ package bucket
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/app"
 	"github.com/ashlar/ashlar/cmd/internal/copy/replicate"
 	"github.com/ashlar/ashlar/cmd/internal/report"
+	"github.com/ashlar/ashlar/internal/health/advice"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -84,7 +86,24 @@ func (f *promoteFlags) run(ctx context.Context, a *app.App, args []string) error
 		f.printPromotions(a, done, keys)
 		printRejoins(a, replicas)
 	}
-	return cmp.Or(err, countFailedPromotions(done, keys))
+	failed := countFailedPromotions(done, keys)
+	if slices.ContainsFunc(keys, func(k replicate.KeyPromotion) bool { return k.Gains != "" }) {
+		failed = fmt.Errorf("%w; to activate all keys and users, although some get access to this cluster's own buckets, run: %s",
+			failed, f.formatAccepting(a, buckets))
+	}
+	return cmp.Or(err, failed)
+}
+
+// formatAccepting returns this command with --accept-wider-access.
+func (f *promoteFlags) formatAccepting(a *app.App, buckets []string) string {
+	if f.all {
+		buckets = []string{"--all"}
+	}
+	args := slices.Concat([]string{"replicate", "promote"}, buckets, []string{"--accept-wider-access"})
+	if f.Overwrite {
+		args = append(args, "--overwrite")
+	}
+	return a.Place().CompleteSteps(advice.Run("", args...))[0].Command
 }
 
 func (f *promoteFlags) printPromotions(a *app.App, done []replicate.Promotion, keys []replicate.KeyPromotion) {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
-	"github.com/ashlar/ashlar/client/carry"
 	"github.com/ashlar/ashlar/internal/s3/slashes"
 	"github.com/ashlar/ashlar/internal/security/identities"
 	"github.com/ashlar/ashlar/protocol"
@@ -85,7 +84,8 @@ func (s *sites) reserveName(name string) (policy string) {
 func TestSlashRuleFollows(t *testing.T) {
 	startSites(t).with("slashes", client.BucketChange{}, func(s *sites) {
 		for _, rule := range []slashes.Rule{slashes.DroppedInReads, slashes.Dropped} {
-			s.must(carry.CopySlashRule(s.Context(), s.source, s.bucket, &pb.BucketInfo{SlashRule: string(rule)}))
+			s.check(s.source.Put(s.Context(), protocol.GatewayBucket, slashes.RecordPrefix+s.bucket, strings.NewReader(""),
+				client.WithUserMetadata(map[string]string{slashes.RecordKey: string(rule)})))
 			s.replicate(Config{})
 			if info, err := askBucket(s.Context(), s.target, s.bucket); err != nil || info.GetSlashRule() != string(rule) {
 				s.Errorf("the copy has the rule %q, not %q: %v", info.GetSlashRule(), rule, err)

@@ -329,6 +329,8 @@ type KeyPromotion struct {
 	Name    string `json:"name,omitempty"`
 	Outcome string `json:"outcome"`
 	Why     string `json:"why,omitempty"`
+	// Gains is one of the target's own buckets, if access to it is why this one was left out.
+	Gains string `json:"gains,omitempty"`
 }
 
 // promoteKeys activates the identities and keys of each source whose buckets are all promoted or listed in promoting.
@@ -390,13 +392,19 @@ func (p Promoter) promoteKeysOf(
 	m := p.newIdentityPromotion(rejoined, unsent, standby)
 	if !p.AcceptWiderAccess {
 		if m.gained, err = findGains(ctx, p.Target, standby, buckets); err != nil {
-			return nil, err
+			return nil, fmt.Errorf("no key is activated, because their access to this cluster's own buckets is unknown; "+
+				"repeat the command, or add --accept-wider-access: %w", err)
 		}
 	}
 	if err := m.run(ctx); err != nil {
 		return m.done, err
 	}
 	all := m.done
+	for i, x := range all {
+		if x.Outcome == KeyFailed {
+			all[i].Gains = m.gained[identities.StandbyID(x.ID)]
+		}
+	}
 	for _, s := range standby {
 		key, known := s.GetKey(), rejoined
 		if identities.FromStandbyID(key.GetId()) != "" {
@@ -407,7 +415,7 @@ func (p Promoter) promoteKeysOf(
 		}
 		done, mayProceed := KeyPromotion{}, m.hasUserOf(key)
 		if bucket := m.gained[key.GetId()]; bucket != "" {
-			done, mayProceed = KeyPromotion{ID: key.GetId(), Name: key.GetName(), Outcome: KeyFailed, Why: describeGain(bucket)}, false
+			done, mayProceed = KeyPromotion{ID: key.GetId(), Name: key.GetName(), Outcome: KeyFailed, Why: describeGain(bucket), Gains: bucket}, false
 		} else if !mayProceed {
 			done, mayProceed = p.tryWithoutUser(ctx, key, known)
 		}

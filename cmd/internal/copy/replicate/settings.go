@@ -143,9 +143,6 @@ func (b *bucket) followSettings(ctx context.Context) error {
 		if err := b.storeSettings(ctx, target, change, next); err != nil {
 			return err
 		}
-		if err := carry.CopySlashRule(ctx, b.Target, b.name, source.info); err != nil {
-			return err
-		}
 	}
 	b.succeeds, b.slashRule = false, source.info.GetSlashRule()
 	b.versioned, b.sourceIsThorough = source.Versioning != client.VersioningOff, source.standby.GetThorough()

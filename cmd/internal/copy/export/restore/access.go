@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/internal/copy/export"
 	"github.com/ashlar/ashlar/internal/backup/importrecord"
 	"github.com/ashlar/ashlar/internal/pacing/outage"
+	"github.com/ashlar/ashlar/internal/s3/slashes"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -64,7 +65,7 @@ func (b *bucket) prepare(ctx context.Context) error {
 	if b.wasEmpty && !isComplete && len(differing) == 0 && !lacksSetting && !b.isRenamed() {
 		return b.close(ctx)
 	}
-	return b.checkBucketInUse(differing)
+	return b.checkBucketInUse(ctx, differing)
 }
 
 func (b *bucket) readBucket(ctx context.Context) (err error) {
@@ -97,7 +98,7 @@ func (b *bucket) checkWritable(ctx context.Context) error {
 }
 
 // checkBucketInUse refuses a bucket that cannot hold the versions, or might give more access to them than the source.
-func (b *bucket) checkBucketInUse(differing []*carry.BucketProperty) error {
+func (b *bucket) checkBucketInUse(ctx context.Context, differing []*carry.BucketProperty) error {
 	newBucket := "import --into a new bucket"
 	if b.wasEmpty {
 		newBucket = fmt.Sprintf("run `ashlar bucket rm %s` to get all settings of the export", b.name)
@@ -108,7 +109,19 @@ func (b *bucket) checkBucketInUse(differing []*carry.BucketProperty) error {
 				"turn that on with `ashlar bucket set`, or %s", p.Name, newBucket)
 		}
 	}
+	exported, err := b.exported.Info()
+	if err != nil {
+		return err
+	}
+	var here pb.BucketGetAnswer
+	if err := b.Client.Ask(ctx, protocol.PathBucketGet, &pb.BucketGetRequest{Bucket: b.name}, &here); err != nil {
+		return err
+	}
 	var names, narrower []string
+	countsAgain := func(owner string) bool { return !slices.Contains(here.GetBucket().GetPreviousOwners(), owner) }
+	if carry.BucketOwner.Same(b.source, b.here) && slices.ContainsFunc(exported.GetPreviousOwners(), countsAgain) {
+		names = append(names, "previous owners")
+	}
 	for _, p := range differing {
 		if b.isNarrowerHere(p) {
 			narrower = append(narrower, p.Name)
@@ -128,6 +141,9 @@ func (b *bucket) checkBucketInUse(differing []*carry.BucketProperty) error {
 	}
 	if len(narrower) > 0 {
 		b.warn(export.Entry{}, "the bucket keeps its own %s, and so allows less than the exported one", strings.Join(narrower, ", "))
+	}
+	if slashes.Rule(exported.GetSlashRule()).Drops(false) && !slashes.Rule(here.GetBucket().GetSlashRule()).Drops(false) {
+		b.warn(export.Entry{}, "the exported bucket had MinIO's rule for names with a leading slash, and this one keeps its own; if clients use such names, %s", newBucket)
 	}
 	if carry.Lifecycle.Has(b.here) {
 		b.warn(export.Entry{}, "the bucket is in use, so its lifecycle rules apply to the restored versions too; their days count from now")
@@ -203,8 +219,12 @@ func (b *bucket) close(ctx context.Context) error {
 			return err
 		}
 	}
+	info, err := b.exported.Info()
+	if err != nil {
+		return err
+	}
+	standby := &pb.Standby{Source: &pb.BucketInfo{SlashRule: info.GetSlashRule(), PreviousOwners: info.GetPreviousOwners()}}
 	// The cluster accepts a policy that fails the checks for new policies only if the standby setting has it.
-	standby := &pb.Standby{Source: &pb.BucketInfo{}}
 	if s := b.policyOfSource(); !s.Remove {
 		standby.Source.Settings = []*pb.BucketSetting{{Kind: s.Kind, Value: s.Value}}
 	}
@@ -214,7 +234,7 @@ func (b *bucket) close(ctx context.Context) error {
 	}
 	change := carry.Change(client.Bucket{}, append(b.suspendedSettings(), carry.BucketACL)...)
 	*change.Settings = append(*change.Settings, policy, client.Setting{Kind: kindStandby, Value: value})
-	if change.Owner = new(importrecord.ClosedOwner); !b.here.ObjectLock {
+	if change.Owner = new(protocol.ImportOwner); !b.here.ObjectLock {
 		change.Versioning, change.ObjectLock = b.source.Versioning, b.source.ObjectLock
 	}
 	if _, err := b.Client.SetBucket(ctx, b.name, change, client.IfVersion(b.here.Version)); err != nil {

@@ -54,9 +54,6 @@ func (b *bucket) applyLastSettings(ctx context.Context) error {
 	if err := b.readBucket(ctx); err != nil {
 		return err
 	}
-	if err := b.applySlashRule(ctx); err != nil {
-		return err
-	}
 	var kept, pending []string
 	for _, p := range lastSettings() {
 		switch {
@@ -77,15 +74,6 @@ func (b *bucket) applyLastSettings(ctx context.Context) error {
 	}
 	b.record.Pending = pending
 	return b.storePending(ctx) // It also keeps the earlier of two concurrent imports from opening the bucket.
-}
-
-// applySlashRule leaves a bucket in use alone, because the rule decides which objects its clients find.
-func (b *bucket) applySlashRule(ctx context.Context) error {
-	info, err := b.exported.Info()
-	if err != nil || !b.isClosed && !b.wasEmpty {
-		return err
-	}
-	return carry.CopySlashRule(ctx, b.Client, b.name, info)
 }
 
 func (b *bucket) applySetting(ctx context.Context, p *carry.BucketProperty) error {
