@@ -43,13 +43,13 @@ func (a *applier) removeIdentity(q *record.RemoveIdentity) *record.Result {
 		a.reserveName(x.Identity)
 	}
 	a.deleteIdentityRow(x.Identity)
+	a.putIdentityTombstone(x.Identity) // A second site follows it, and must not undo it.
 	a.endLimit(x.Identity)
 	return a.success()
 }
 
 func (a *applier) deleteIdentityRow(x *pb.Identity) {
 	a.replaceIdentity(x, Identity{})
-	a.putIdentityTombstone(x) // A second site follows it, and must not undo it.
 	a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_IDENTITY_DELETED, Identity: identities.Ref(x)})
 }
 

@@ -88,8 +88,9 @@ func (a *applier) renameLimit(old, next *pb.Identity) {
 	}
 }
 
-// endLimit deletes the limit of a deleted user, so that the next user of that name does not get it. The row estimate
-// suffices, because it allows for replacing the user's rows.
+// endLimit deletes the limit of a deleted user, so that the next user of that name does not get it. It leaves no
+// tombstone, which would keep a promotion from bringing that next user's own limit. The row estimate suffices, because it
+// allows for replacing the user's rows.
 func (a *applier) endLimit(deleted *pb.Identity) {
 	if a.level() < 11 || a.cluster.Limits == 0 || deleted.Kind != identities.User {
 		return

@@ -92,3 +92,29 @@ func testLimitsThereAndBack(s *sites) {
 	}
 	s.expectNoStandby(a)
 }
+
+func TestAUserThatReplacesANamesakeArrivesWithItsLimit(t *testing.T) {
+	for name, changesAtHome := range map[string]bool{"deleted by replication": false, "deleted by the promotion": true} {
+		t.Run(name, func(t *testing.T) {
+			startSites(t).with("namesake", client.BucketChange{}, func(s *sites) {
+				a, b := s.source, s.target
+				limit, ann := identities.UserLimit("", "ann"), &pb.Identity{Kind: identities.User, Name: "ann"}
+				former := s.putIdentity(a, ann)
+				s.setRequests(a, limit, 10)
+				s.runWithKeys(Config{})
+				s.expectOutcomes(Promoter{Target: b}, "ann", "added")
+
+				s.must(deleteIdentity(s.Context(), b, s.findIdentity(b, former)))
+				s.putIdentity(b, ann)
+				s.setRequests(b, limit, 10)
+				back := Config{Source: b, Target: a, Rejoin: s.status(b).Complete}
+				if changesAtHome {
+					s.changeIdentity(a, former, func(x *pb.Identity) { x.Disabled = true })
+				}
+				s.runWithKeys(back)
+				s.expectOutcomes(Promoter{Target: a, Overwrite: changesAtHome})
+				s.expectRequests(a, map[*pb.IdentityRef]uint64{limit: 10})
+			})
+		})
+	}
+}

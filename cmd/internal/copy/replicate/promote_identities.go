@@ -105,6 +105,11 @@ func (m *identityPromotion) run(ctx context.Context) (err error) {
 			m.delete(ctx, own)
 		}
 	}
+	if len(gone) > 0 && !m.DryRun { // A deleted user has taken its limit along.
+		if m.here, err = readIdentities(ctx, m.Target); err != nil {
+			return err
+		}
+	}
 	for _, x := range m.theirs.all {
 		done := describePromotion(x)
 		if done.Outcome, done.Why, err = m.promote(ctx, x); err != nil {
