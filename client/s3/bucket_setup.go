@@ -69,23 +69,23 @@ func (b *Bucket) Create(ctx context.Context) error { return b.CreateWith(ctx, cl
 // CreateWith creates the bucket together with its settings. If it exists, it gets these settings.
 func (b *Bucket) CreateWith(ctx context.Context, settings client.BucketChange) error {
 	row, err := b.gateway.describeBucket(ctx, b.name)
-	switch {
-	case err != nil:
-	case row.State == client.BucketAbsent:
-		err = b.gateway.createBucket(ctx, row, settings)
-		if err == nil {
-			return nil
-		}
-	default:
-		_, err = b.gateway.keepBucket(ctx, row)
-	}
-	if err != nil && !errors.Is(err, client.ErrBucketExists) {
+	if err != nil {
 		return err
 	}
-	if settings == (client.BucketChange{}) {
-		return nil
+	if row.State == client.BucketAbsent {
+		err := b.gateway.createBucket(ctx, row, settings)
+		if !errors.Is(err, client.ErrBucketExists) {
+			return err
+		}
 	}
-	return b.Change(ctx, settings)
+	// The settings come first, so that their refusal leaves an implicit bucket as it was.
+	if settings != (client.BucketChange{}) {
+		if err := b.Change(ctx, settings); err != nil {
+			return err
+		}
+	}
+	_, err = b.gateway.keepBucket(ctx, row)
+	return err
 }
 
 // Change is like Client.SetBucket, but waits for some seconds if the cluster has yet to adopt the bucket.

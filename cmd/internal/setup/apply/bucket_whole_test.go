@@ -107,3 +107,28 @@ func (w world) expectRefusals(bucket string, settings [][2]string, send func(con
 		}
 	}
 }
+
+func TestARefusedFileLeavesAnImplicitBucketImplicit(t *testing.T) {
+	w := startWorld(t)
+	_, err := w.c.Put(t.Context(), "docs", "a", strings.NewReader("a"))
+	w.check(err)
+	if _, err := w.parse("buckets: {docs: {lock: true, website-snapshot: missing}}").Apply(t.Context(), w.c); err == nil {
+		t.Error("a missing snapshot is accepted")
+	}
+	if b, err := w.c.Bucket(t.Context(), "docs"); err != nil || b.State != client.BucketImplicit {
+		t.Errorf("the bucket is %v: %v", b.State, err)
+	}
+	w.apply("buckets: {docs: {trash: 1d}}", "bucket docs: create", "bucket docs: trash: off -> 1d")
+}
+
+func TestAServerStartsAlthoughTheMetaserversRefuseABucket(t *testing.T) {
+	w := startWorld(t)
+	policy := client.PolicySetting(`{"Statement": {"Effect": "Allow", "Principal": {"AWS": "arn:aws:iam::shop:root"},
+		"Action": "s3:GetObject", "Resource": "arn:aws:s3:::docs/*"}}`)
+	_, err := w.c.CreateBucket(t.Context(), "docs", client.BucketChange{Owner: new("shop"), Settings: &client.Settings{policy}})
+	w.check(err)
+	r, err := w.parse("buckets: {docs: {owner: web, lock: true}, later: {}}").Ensure(t.Context(), w.c)
+	if err != nil || lines(r.Changes) != "bucket later: create" || len(r.Skipped) != 2 {
+		t.Errorf("%+v, %v", r, err)
+	}
+}

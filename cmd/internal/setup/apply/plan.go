@@ -71,7 +71,7 @@ type Result struct {
 type Plan struct {
 	Warnings []string
 	steps    []step
-	// skipsRefused makes Run warn of a bucket that its owner's quota or a move from MinIO refuses, and skip its remaining steps.
+	// skipsRefused makes Run warn of an entry that the metaservers refuse (see maySkip), and skip its remaining steps.
 	skipsRefused bool
 	// withholds is set if an old line is not applied. The cluster may then refuse a new line that depends on it.
 	withholds bool
@@ -177,6 +177,9 @@ func (s *Setup) compare(ctx context.Context, p *Plan, c *client.Client) error {
 // Run makes the changes that are not refused, and adds them to r. It returns Changed if the plan is out of date.
 func (p *Plan) Run(ctx context.Context, r *Result) error {
 	for _, s := range p.listRunnable() {
+		if slices.ContainsFunc(s.changes, isRefused) { // An earlier step of its entry has failed.
+			continue
+		}
 		switch err := s.run(ctx, r); {
 		case p.skipsRefused && p.maySkip(s, err):
 			isOfEntry := func(c Change) bool {
@@ -200,6 +203,9 @@ func (p *Plan) Run(ctx context.Context, r *Result) error {
 func (p *Plan) maySkip(s step, err error) bool {
 	if err == nil {
 		return false
+	}
+	if s.bucket != nil && protocol.KindOf(err) == protocol.PreconditionFailed {
+		return true
 	}
 	refusals := []protocol.Kind{protocol.InvalidArgument, protocol.PreconditionFailed, protocol.Unauthorized, protocol.NotFound, protocol.Conflict}
 	dependsOnPast := p.withholds || s.ends != line{}

@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// All lists the settings in the order in which `ashlar apply` changes them.
+// All lists the settings in the order in which `ashlar apply` reads and prints them.
 var All = []Setting{
 	{
 		Name: "trash", Label: "the trash retention period",
