@@ -2,8 +2,8 @@ package web
 
 import (
 	"html/template"
-	"net/http"
 	"regexp"
+	"slices"
 
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -35,16 +35,19 @@ func (r *Request) checkShown(route Route) error {
 		return nil
 	}
 	id, err := findID(r)
-	if err == nil {
-		r.shown = id
-	}
+	// A key for one folder may not read its bucket, and a user can get a limit before it exists. After any other
+	// error, a page must not be sent, because its forms would lack the id.
+	hasNoID := slices.Contains([]protocol.Kind{protocol.Unauthorized, protocol.NotFound}, protocol.KindOf(err))
 	switch {
-	case shown == "" || r.Method == http.MethodGet:
-		return nil // The handler reports an error, if it matters. A key for one folder may not read its bucket.
-	case err == nil && id != shown:
+	case hasNoID && shown == "":
+		return nil
+	case err != nil:
+		return err
+	case shown != "" && shown != id:
 		return ErrReplaced
 	}
-	return err
+	r.shown = id
+	return nil
 }
 
 func findBucketID(r *Request) (string, error) {
