@@ -132,7 +132,7 @@ func TestEveryPlaceSparesItsNeighbors(t *testing.T) {
 		}
 	}
 	for path, line := range destroyingLines {
-		bucket, export := "for-"+strings.ReplaceAll(path, " ", "-"), filepath.Join(t.TempDir(), "export")
+		bucket, export := "for-"+strings.ReplaceAll(path, " ", "-"), t.TempDir()
 		names := []string{"log/a", "log.txt", "logbook/a", "other/a"}
 		y.expect(app.ExitOK, "bucket create "+bucket+" --trash 7d")
 		y.put(bucket, "old", names...)
