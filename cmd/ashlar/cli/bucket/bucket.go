@@ -37,6 +37,7 @@ func Command(a *app.App) *cobra.Command {
 }
 
 func bucketCreateCommand(a *app.App) *cobra.Command {
+	var redundancy cmdutil.RedundancyFlags
 	cmd := &cobra.Command{
 		Use:   "create BUCKET",
 		Short: "Create a bucket",
@@ -52,6 +53,7 @@ func bucketCreateCommand(a *app.App) *cobra.Command {
 			if r := change.DefaultRetention; r != nil && *r != (client.DefaultRetention{}) && !change.ObjectLock {
 				return protocol.Errorf(protocol.InvalidArgument, "--retention works only with object lock; add --lock")
 			}
+			change.AcceptLessRedundancy = redundancy.HasConsent
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 				b, err := c.CreateBucket(cmd.Context(), cmdutil.BucketArgument(args), change)
 				if err != nil {
@@ -65,6 +67,7 @@ func bucketCreateCommand(a *app.App) *cobra.Command {
 		},
 	}
 	bindBucketFlags(cmd)
+	redundancy.BindConsent(cmd) // The trash of a deleted bucket with this name is converted too.
 	return cmd
 }
 

@@ -12,8 +12,13 @@ type RedundancyFlags struct{ HasConsent, DryRun bool }
 
 // Bind adds the flags to a command.
 func (f *RedundancyFlags) Bind(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.HasConsent, "accept-less-redundancy", false, "allow that existing objects survive fewer failures afterwards")
+	f.BindConsent(cmd)
 	cmd.Flags().BoolVar(&f.DryRun, "dry-run", false, "only show what the new redundancy would take or free, and what the data would survive")
+}
+
+// BindConsent adds only --accept-less-redundancy.
+func (f *RedundancyFlags) BindConsent(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.HasConsent, "accept-less-redundancy", false, "allow that existing objects survive fewer failures afterwards")
 }
 
 // ShowPlan prints the plan of a change, or returns its refusal. Call it before any part of the change is made.
