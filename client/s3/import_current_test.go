@@ -69,11 +69,7 @@ func testImportKilled(t *testing.T, w *importWorld) {
 		if !readsContent(r) {
 			return false
 		}
-		want := http.StatusNotFound
-		if refusesLast.Load() { // the first copy
-			want = http.StatusServiceUnavailable
-		}
-		if here := w.to.do("GET", at, ""); here.status != want {
+		if here := w.to.do("GET", at, ""); here.status != http.StatusServiceUnavailable {
 			t.Errorf("between two versions, the object reads %d %q", here.status, here.body)
 		}
 		if refusesLast.Load() && r.URL.Query().Get("versionId") == last {

@@ -291,7 +291,7 @@ func testImportFailedVersion(_ *testing.T, w *importWorld) {
 		return false
 	})
 	w.run(s3.Import{}, s3.ImportProgress{Copied: 1}, "403", "waits for an older version")
-	w.to.must(404, "GET", "/"+w.bucket+"/name", "")
+	w.to.must(503, "GET", "/"+w.bucket+"/name", "")
 	w.run(s3.Import{SkipFailed: true}, s3.ImportProgress{Copied: 1, Present: 1}, "403")
 	w.fault.Store(nil)
 	w.run(s3.Import{}, s3.ImportProgress{Present: 2}, "newer versions are here")

@@ -33,8 +33,8 @@ type lookupFunc = func(state.Reader, *pb.LookupRequest) (*pb.LookupAnswer, error
 func explainingMiss(lookUp lookupFunc) lookupFunc {
 	return func(r state.Reader, q *pb.LookupRequest) (*pb.LookupAnswer, error) {
 		found, missed := lookUp(r, q)
-		// A provisional delete marker stands for a version that is still to come.
-		isAwaited := q.GetVersionId() == "" && protocol.IsProvisionalID(found.GetObject().GetVersionId())
+		// Versions arrive oldest first, so a newer one may still follow a delete marker that a copy has placed.
+		isAwaited := q.GetVersionId() == "" && found.GetObject().GetDeleteMarker() && found.GetObject().GetImported()
 		isMiss := protocol.KindOf(missed) == protocol.NotFound || isAwaited
 		if !isMiss || q.GetAt() != nil {
 			return found, missed

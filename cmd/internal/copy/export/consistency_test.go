@@ -2,6 +2,7 @@ package export
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -84,5 +85,7 @@ func TestSettingsChangeAfterTheSnapshot(t *testing.T) {
 	check(err)
 	changes, _, err := from.findChanges(w.Context())
 	check(err)
-	w.equal("changes", []laterChange{{"the bucket's settings are newer than its objects", true}}, changes)
+	if want := []laterChange{{"the bucket's settings are newer than its objects", true}}; !slices.Equal(changes, want) {
+		t.Errorf("the changes are %v, want %v", changes, want)
+	}
 }
