@@ -495,5 +495,5 @@ func testImportDryRun(t *testing.T, w *importWorld) {
 	w.from.must(200, "PUT", at+"/held?legal-hold", "<LegalHold><Status>OFF</Status></LegalHold>")
 	w.from.must(204, "DELETE", at+"/held?versionId="+held, "")
 	both(s3.ImportProgress{Present: 1}, "access control list", "cannot be deleted here", "--allow-unencrypted")
-	w.to.must(404, "GET", at+"/held", "")
+	w.to.must(503, "GET", at+"/held", "") // It is hidden, and the first copy still lacks an object.
 }
