@@ -90,7 +90,7 @@ var rooms = []room{
 		program + "server/repair",
 		withSDK("blockserver/store", "metaserver/...", program+"recovery/backup", program+"recovery/inventory", program+"recovery/lossreport", program+"server/disks", program+"server/ports"),
 	},
-	{program + "server/disks", withSDK("blockserver/durable", "blockserver/store", "metaserver", "metaserver/replica", program+"server/ports")},
+	{program + "server/disks", withSDK("blockserver/durable", "blockserver/store", "metaserver", "metaserver/credentials", "metaserver/replica", program+"server/ports")},
 	{
 		program + "server/role",
 		withSDK("blockserver", "blockserver/durable", "metaserver", "metaserver/replica", program+"report", program+"server/control",
