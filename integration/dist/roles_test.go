@@ -47,6 +47,7 @@ func TestSeparateRoles(t *testing.T) {
 	}
 
 	maps.Copy(r.words, findTokens(r.follow(readBlocks(t, deployPage, "Start the first metaserver")...)))
+	servers[0].expect("stat -c '%a %U' /etc/ashlar/recovery-*.key", "^600 root$")
 	servers[0].expect("ashlar service metaserver --log-level debug 2>&1", "warning: .* waiting cannot help: .* no quorum")
 	for _, heading := range []string{"Start the other metaservers", "Start the blockservers", "Start the gateway", "Log in"} {
 		r.follow(readBlocks(t, deployPage, heading)...)
