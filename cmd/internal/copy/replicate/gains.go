@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -116,6 +117,19 @@ func describeGain(bucket string) string {
 		"give that bucket another owner with `ashlar bucket set %[1]s --owner NAME`, or add --accept-wider-access", bucket)
 }
 
+// warningOfGains begins the result of describeGains.
+const warningOfGains = "a promotion will leave out "
+
+// dropWarningOfGains removes that result from a stored report. A promotion checks for itself, and its buckets lack nothing.
+func dropWarningOfGains(lacks []string) (rest []string) {
+	for _, lack := range lacks {
+		if other, _, _ := strings.Cut(lack, warningOfGains); other != "" {
+			rest = append(rest, strings.TrimSuffix(other, "; "))
+		}
+	}
+	return rest
+}
+
 // describeGains says, long before a failover, what a promotion would leave out. It returns "" if there is nothing.
 func (k *keyCopy) describeGains(ctx context.Context, buckets []string) string {
 	if k.AcceptWiderAccess {
@@ -131,7 +145,7 @@ func (k *keyCopy) describeGains(ctx context.Context, buckets []string) string {
 	}
 	gained, err := findGains(ctx, k.Target, standby, buckets)
 	if err != nil {
-		return "it is unknown whether the keys would get access to this cluster's own buckets: " + err.Error()
+		return warningOfGains + "keys that get access to this cluster's own buckets, and it is unknown which do: " + err.Error()
 	}
 	var names []string
 	for id, bucket := range gained {
@@ -141,6 +155,6 @@ func (k *keyCopy) describeGains(ctx context.Context, buckets []string) string {
 		return ""
 	}
 	slices.Sort(names)
-	return "a promotion will leave these out, because they would get access to this cluster's own buckets: " + nameSome(names) +
+	return warningOfGains + "these, because they would get access to this cluster's own buckets: " + nameSome(names) +
 		"; give those buckets another owner, or add --accept-wider-access here and to the promotion"
 }

@@ -89,7 +89,7 @@ func (s Status) describeGap() string {
 	case s.Conflicts+s.Failures > 0:
 		return fmt.Sprintf("it lacks %s of the source", text.Count(s.Conflicts+s.Failures, "change"))
 	}
-	return strings.Join(s.Lacks, "; ")
+	return strings.Join(dropWarningOfGains(s.Lacks), "; ")
 }
 
 // hasStopped reports whether a failure blocks the replication of changes. A bucket that the source has deleted has no
@@ -158,7 +158,8 @@ func (p Promoter) endReplication(ctx context.Context, bucket string) (*pb.Replic
 			last.Error = shorten(stoppedPrefix+last.Error, maxReason)
 		}
 		c.head.Promoted, c.head.Report = true, &pb.ReplicaReport{
-			Phase: protocol.PhasePromoted, Error: last.GetError(), CurrentUnixMs: last.GetCurrentUnixMs(), Lacks: last.GetLacks(), Notes: last.GetNotes(),
+			Phase: protocol.PhasePromoted, Error: last.GetError(), CurrentUnixMs: last.GetCurrentUnixMs(),
+			Lacks: dropWarningOfGains(last.GetLacks()), Notes: last.GetNotes(),
 		}
 		c.head.Report.Conflicts, c.head.Report.Failures = c.countLeftOut()
 		if err := c.storeHead(ctx, p.Target); err != nil {

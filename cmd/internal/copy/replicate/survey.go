@@ -144,11 +144,11 @@ func (r *replicator) surveyKeys(ctx context.Context, source following, chosen []
 	if err != nil {
 		lacks = append(lacks, "not all keys are copied: "+err.Error())
 	}
-	if lack := k.describeGains(ctx, slices.Concat(chosen, source.buckets)); lack != "" {
-		lacks = append(lacks, lack)
-	}
 	if len(k.stillInForce) > 0 {
 		lacks = append(lacks, "the source has revoked, deleted, disabled or restricted these, and they stay in force until you do that here: "+nameSome(k.stillInForce))
+	}
+	if lack := k.describeGains(ctx, slices.Concat(chosen, source.buckets)); lack != "" { // last, for dropWarningOfGains
+		lacks = append(lacks, lack)
 	}
 	if len(k.widerHere) > 0 {
 		notes = append(notes, "these allow more here than at the source, because they were changed here or serve operators: "+nameSome(k.widerHere))
