@@ -55,6 +55,15 @@ func TestPublicBucketsAreMarked(t *testing.T) {
 	}
 }
 
+func TestBucketWhoseObjectsMayBePublicIsMarked(t *testing.T) {
+	t.Parallel()
+	s := openSite(t, "docs", client.BucketChange{})
+	s.Get("/buckets").Expect(200).ExpectNo("may be public")
+	gateway := &pb.Gateway{Id: "public", S3Url: "http://127.0.0.1:1", AllowsPublic: true}
+	must(t, s.Client.Ask(t.Context(), protocol.PathGateways, &pb.GatewaysRequest{Report: gateway}, &pb.GatewaysAnswer{}))
+	s.as("all:docs").Get("/buckets").Expect(200, "docs objects may be public")
+}
+
 // TestPublicAccessIsCachedByVersion cancels some requests after the listing, so that any further call fails.
 func TestPublicAccessIsCachedByVersion(t *testing.T) {
 	t.Parallel()
