@@ -91,11 +91,3 @@ func findSplitFolder(r state.Reader, bucket, prefix string) (string, error) {
 	}
 	return folder, err
 }
-
-// addSlashRule lets exports and replicas take a bucket's rules along. The clients of gateways make no copies.
-func addSlashRule(d *decider, r state.Reader, info *pb.BucketInfo) error {
-	if d != nil && d.caller.via != nil {
-		return nil
-	}
-	return state.DescribeForCopies(r, info)
-}
