@@ -25,6 +25,33 @@ var catchers = []struct{ function, pkg, test string }{
 	{"keepsCopiesUntilCoded", "integration/sim/repair", "TestChangesOfRedundancy"},
 	{"judge", "metaserver/space", "TestPlansOfABucket"},
 	{"whyJoinWaits", "metaserver/space", "TestANodeThatIsTooSmallWaits"},
+	// A stop and a vote follow what survives.
+	{"findOnlyCopies", "metaserver/api/stopping", "TestDecide"},
+	{"findUnreliableCopies", "metaserver/api/stopping", "TestDecide"},
+	{"owesSeatToMirror", "metaserver/replica/suffrage", "TestNext"},
+	// A word has one meaning, or it is refused.
+	{"CheckPeriod", "cmd/ashlar/cli", "TestEveryPeriodRefusesLoneMinutes"},
+	{"listKeysNamed", "cmd/ashlar/cli", "TestEveryKeyNameRefusesATwin"},
+	{"HasName", "cmd/ashlar/cli", "TestEveryPlaceSparesItsNeighbors"},
+	{"refuseWriteToOtherBucket", "client/s3", "TestBucketBeforeAKnownHost"},
+	// A source of access remembers what it has said.
+	{"repeats", "cmd/internal/setup/apply", "TestAnUnchangedSourceWidensNothing"},
+	{"planRemovals", "cmd/internal/setup/apply", "TestEveryKindEndsWhenItIsRemoved"},
+	// Whatever moves a bucket or a key asks who gains.
+	{"Gains", "cmd/ashlar/cli", "TestEveryMoveAsksWhoGains"},
+	{"handOverACL", "metaserver/state", "TestHandoverClosesACLsToThePreviousOwner"},
+	// A first copy has a gap, and no event is dropped with its bucket.
+	{"findFirstCopy", "cmd/internal/copy/export/restore", "TestEveryFirstCopyHasAGap"},
+	{"guardUndelivered", "metaserver/state", "TestBucketOutlastsItsUndeliveredEvents"},
+	// Tags and ACLs are part of an object's state.
+	{"rewindAttributes", "metaserver/state", "TestEveryUseOfThePastHasItsAttributes"},
+	{"undoAttributes", "metaserver/state", "TestUndoTakesBackOnlyTheSendersAttributes"},
+	// A credential has only the rights and the readers that it needs.
+	{"rolesOfClientPath", "metaserver/api", "TestEachRoleHasOnlyTheRoutesThatItNeeds"},
+	{"mayPrintSecret", "integration/server", "TestALogGetsNoSecret"},
+	// A change applies whole, and to what its sender saw.
+	{"draftStorage", "metaserver/state", "TestABucketChangesWithItsStorageOrNotAtAll"},
+	{"checkShown", "cmd/internal/console", "TestNoFormChangesANamesake"},
 }
 
 // TestMutants requires that the same test binary passes without a mutant, and fails with it.

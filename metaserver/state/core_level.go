@@ -115,6 +115,16 @@ import (
 //	   a conversion also takes copies, and weakens objects only with consent (stripe_convert.go)
 //	   a block on its last copy says whether it has lost the others (block_draft.go)
 //	   under a quota, a restore or an undo moves content back instead of copying it, and may exceed the quota (quota_recovery.go)
+//	   a bucket is created or changed together with its trash, replication factor and erasure code (bucket_storage.go)
+//	   a new owner closes a bucket to the previous one, and a name leaves its settings only to the same owner (bucket_owner.go)
+//	   the copies of a bucket get its rule for slashes (bucket_slashes.go)
+//	   a bucket records that its first copy is not finished (bucket_firstcopy.go)
+//	   a bucket is deleted only after its events are delivered (webhook_rules.go)
+//	   a key without a user can be inactive, which also stops its jobs and join tokens (identity_keys.go)
+//	   the limit of a user is deleted with the user (limit_apply.go), and reserved names can be copied (identity_names.go)
+//	   objects keep their old tags and ACLs (object_attributehistory.go), which an undo takes back (undo_attributes.go)
+//	   a restore or an undo also visits noncurrent versions (snapshot_noncurrent.go)
+//	   a moved object names its source (undo_moves.go), and turning the trash off only pauses its horizon (snapshot_horizon.go)
 const FeatureLevel = 11
 
 // Level returns the current feature level; 0 before Bootstrap.
