@@ -71,7 +71,7 @@ func TestNoFormChangesANamesake(t *testing.T) {
 		create(kinds)
 	}
 	create("buckets")
-	for _, page := range []string{"", "/trash", "/snapshots", "/settings", "/settings/policy", "/settings/cors", "/settings/rule"} {
+	for _, page := range []string{"", "/trash", "/snapshots", "/settings", "/settings/policy", "/settings/lifecycle", "/settings/rule"} {
 		shown["buckets"] = readShown(t, op.Get(web.BucketURL(name, page)))
 	}
 	op.Post(web.BucketURL(name, "/remove"), "confirm", name, "shown", shown["buckets"]).Expect(200, "Deleted")

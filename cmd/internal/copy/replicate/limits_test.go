@@ -101,7 +101,7 @@ func TestAUserThatReplacesANamesakeArrivesWithItsLimit(t *testing.T) {
 				limit, ann := identities.UserLimit("", "ann"), &pb.Identity{Kind: identities.User, Name: "ann"}
 				former := s.putIdentity(a, ann)
 				s.setRequests(a, limit, 10)
-				s.runWithKeys(Config{})
+				s.runWithKeys(Config{Source: s.withKey(&pb.KeyCreateRequest{Grants: grants(access.Replicate, access.Secrets)})})
 				s.expectOutcomes(Promoter{Target: b}, "ann", "added")
 
 				s.must(deleteIdentity(s.Context(), b, s.findIdentity(b, former)))
