@@ -229,7 +229,11 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 	defer s.control.Close()
 	storing, stopStoring := context.WithCancel(context.WithoutCancel(ctx))
 	group, serving := errgroup.WithContext(ctx)
-	group.Go(func() error { return explainMachinePort(s.machine.Run(storing)) })
+	var errMachine error
+	group.Go(func() error {
+		errMachine = explainMachinePort(s.machine.Run(storing))
+		return errMachine
+	})
 	group.Go(func() error {
 		defer stopStoring()
 		defer s.console.Close()
@@ -242,7 +246,9 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 			return s.announce(serving)
 		})
 	})
-	return group.Wait()
+	err = group.Wait()
+	// A gateway that is still starting fails with the machine, and may be quicker.
+	return cmp.Or(errMachine, err)
 }
 
 func (s *runningServer) obstacle() *protocol.Obstacle {

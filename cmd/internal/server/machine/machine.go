@@ -196,10 +196,12 @@ func (m *Machine) Run(parent context.Context) error {
 		m.keepUp(ctx)
 	}
 	fail(err)
+	// The stop closes the client, and whoever uses that may cancel parent in turn.
+	wasStopped := parent.Err() != nil
 	m.steady.Store(false)
 	m.stop()
 	disks.AwaitAtMost(disks.Timeout, m.replica.Witness.Save)
-	if parent.Err() != nil {
+	if wasStopped {
 		return nil
 	}
 	return context.Cause(ctx)
