@@ -32,7 +32,7 @@ var all = []mutant{
 	{"metaserver/space/joins.go", "whyJoinWaits", `""`},
 	{"metaserver/api/stopping/decide.go", "findOnlyCopies", `""`},
 	{"metaserver/api/stopping/decide.go", "findUnreliableCopies", `""`},
-	{"metaserver/replica/suffrage/next.go", "owesSeatToMirror", "false"},
+	{"metaserver/replica/suffrage/next.go", "seatsMirror", "false"},
 	{"cmd/internal/app/literal/period.go", "CheckPeriod", "nil"},
 	{"cmd/internal/report/key_name.go", "listKeysNamed", "nil, nil"},
 	{"protocol/access/grant.go", "HasName", "true"},

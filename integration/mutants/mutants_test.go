@@ -28,7 +28,7 @@ var catchers = []struct{ function, pkg, test string }{
 	// A stop and a vote follow what survives.
 	{"findOnlyCopies", "metaserver/api/stopping", "TestDecide"},
 	{"findUnreliableCopies", "metaserver/api/stopping", "TestDecide"},
-	{"owesSeatToMirror", "metaserver/replica/suffrage", "TestNext"},
+	{"seatsMirror", "metaserver/replica/suffrage", "TestNext"},
 	// A word has one meaning, or it is refused.
 	{"CheckPeriod", "cmd/ashlar/cli", "TestEveryPeriodRefusesLoneMinutes"},
 	{"listKeysNamed", "cmd/ashlar/cli", "TestEveryKeyNameRefusesATwin"},
