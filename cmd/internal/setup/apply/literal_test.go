@@ -65,7 +65,7 @@ var fieldsOfMinutes = map[string]string{"max-age": "no browser keeps a preflight
 func TestEveryFieldRefusesLoneMinutes(t *testing.T) {
 	w := startWorld(t)
 	checked := 0
-	for _, section := range fieldsIn(t, "zzzzzz: 1") {
+	for _, section := range listSections(t) {
 		if placesOfFields[section] == nil {
 			t.Errorf("the section %s is not checked", section)
 		}

@@ -76,12 +76,10 @@ type Plan struct {
 	// withholds is set if an old line is not applied. The cluster may then refuse a new line that depends on it.
 	withholds bool
 
-	// memory is nil if nothing is remembered. old has the lines of declared that are not new, each with the reason.
+	// old has the lines of declared that are not new, each with the reason.
 	memory   *Memory
 	declared declaration
 	old      map[line]string
-	// firstKey has the first keys of the machines. It is nil unless a server starts.
-	firstKey *statements
 	// isMistaken is set if removals are refused because the source seems to be the wrong one.
 	isMistaken bool
 }
@@ -113,9 +111,10 @@ func (p *Plan) refuse(matches func(Change) bool, reason string) {
 
 // refusesCreation reports whether the creation of the identity with this kind and name is refused.
 func (p *Plan) refusesCreation(kind, name string) bool {
-	return name != "" && slices.ContainsFunc(p.Changes(), func(c Change) bool {
-		return c.Kind == kind && c.Setting == "" && isRefused(c) && strings.EqualFold(c.Name, name)
-	})
+	isCreation := func(c Change) bool {
+		return isRefused(c) && c.Kind == kind && c.Setting == "" && strings.EqualFold(c.Name, name)
+	}
+	return name != "" && slices.ContainsFunc(p.steps, func(s step) bool { return slices.ContainsFunc(s.changes, isCreation) })
 }
 
 func isRefused(c Change) bool { return c.Refused != "" }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,10 +26,12 @@ func (d declaration) has(e Entry) bool { return d.values[line{e, exists}] != "" 
 // listLatest returns the lines in which this source has had the last word, in a fixed order.
 func (m *Memory) listLatest() []line {
 	lines := slices.DeleteFunc(m.latest.listLines(), func(l line) bool { return m.id == "" || m.latest.get(l).source != m.id })
-	slices.SortFunc(lines, func(a, b line) int {
-		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.Name, b.Name), cmp.Compare(a.setting, b.setting))
-	})
+	slices.SortFunc(lines, compareLines)
 	return lines
+}
+
+func compareLines(a, b line) int {
+	return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.Name, b.Name), cmp.Compare(a.setting, b.setting))
 }
 
 // seemsMistaken reports whether a source has lost all its entries, or several keys and with them the last one.
@@ -147,7 +150,7 @@ func (p *Plan) planRemoval(ctx context.Context, c *client.Client, l line) (*step
 // planReturns enables the entries that a removal has disabled, and that are declared again.
 func (p *Plan) planReturns(ctx context.Context, c *client.Client) error {
 	m := p.memory
-	for l := range p.declared.values {
+	for _, l := range slices.SortedFunc(maps.Keys(p.declared.values), compareLines) {
 		if l.setting != exists || m.latest.get(l) != ended || p.declared.values[line{l.Entry, "disabled"}] != "" {
 			continue
 		}
@@ -210,7 +213,9 @@ func (p *Plan) forgetRemoved() {
 	}
 	m, endings := p.memory, map[line]Change{}
 	for _, s := range p.steps {
-		endings[s.ends] = s.changes[0]
+		if s.ends != (line{}) {
+			endings[s.ends] = s.changes[0]
+		}
 	}
 	for _, l := range slices.Concat(m.listLatest(), m.own.listLines()) {
 		change, hasStep := endings[l]

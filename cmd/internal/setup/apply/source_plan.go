@@ -6,9 +6,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/internal/setup/identitysetting"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -145,6 +148,7 @@ func (p *Plan) judgeLine(ctx context.Context, c *client.Client, l line, value st
 	switch {
 	case m.repeats(l, value):
 		return "the setup has declared this before, and the cluster may have been changed on purpose since", nil
+	case l.setting == "pause-keys-after" && change.Old == text.Duration(protocol.DefaultPauseKeysAfterMs*time.Millisecond): // Every new cluster has it.
 	case m.isFirstStart() && l.decidesAccess():
 		reason = "the cluster does not remember what this setup has declared before, and may have been changed on purpose since"
 	case differs && l.mayRestoreParts(change) && m.latest.get(l).value != "" && !m.repeats(l, l.digestOf(change.Old)):

@@ -149,7 +149,11 @@ func TestEverySettingIsRemembered(t *testing.T) {
 					v = special
 				}
 			}
-			checkIsLine(t, fmt.Sprintf(forms[section], field+": "+v.declared), fmt.Sprintf(forms[section], field+": "+v.byHand))
+			form := forms[section]
+			if field == "retention" {
+				form = "buckets: {docs: {lock: true, %s}}"
+			}
+			checkIsLine(t, fmt.Sprintf(form, field+": "+v.declared), fmt.Sprintf(form, field+": "+v.byHand))
 		}
 	}
 	t.Logf("%d places in %d sections", places, len(sections))
@@ -249,6 +253,10 @@ func TestEveryKindEndsWhenItIsRemoved(t *testing.T) {
 		"groups": "group staff: disabled: false -> true", "roles": "role ci: disabled: false -> true", "providers": "provider sso: disabled: false -> true",
 		"cluster": stays, "limits": stays, "policies": stays, "webhooks": stays,
 	}
+	keyWorks := func() bool {
+		resp, _ := admin.New(w.c).KeyCan(t.Context(), &pb.KeyCanRequest{Id: "app", Action: "s3:PutObject", Bucket: "docs", Name: "a"})
+		return resp.GetAllowed()
+	}
 	w.start("a", join(declared))
 	changes, skipped := w.start("a", "cluster: "+declared["cluster"])
 	for section := range declared {
@@ -259,11 +267,14 @@ func TestEveryKindEndsWhenItIsRemoved(t *testing.T) {
 	if !strings.Contains(changes, "bucket docs: acl: public-read -> private") {
 		t.Errorf("the ACL stays:\n%s", changes)
 	}
-	if resp, _ := admin.New(w.c).KeyCan(t.Context(), &pb.KeyCanRequest{Id: "app", Action: "s3:GetObject", Bucket: "docs", Name: "a"}); resp.GetAllowed() {
+	if keyWorks() {
 		t.Error("the removed key works")
 	}
 	if back, skipped := w.start("a", join(declared)); strings.Count(back, "\n") != strings.Count(changes, "\n") || skipped != "" {
 		t.Errorf("with all sections again, a start has made\n%s\nand skipped\n%s", back, skipped)
+	}
+	if !keyWorks() {
+		t.Error("the key that is declared again does not work")
 	}
 }
 
