@@ -76,7 +76,7 @@ func (a *applier) mergeAttributeChanges(v *Stored) {
 }
 
 // weighOldAttributes ranks the values that change i has replaced. Those of a snapshot matter most, and then those that a
-// sender has found, so that a script in a loop pushes out only its own.
+// sender has found, so that a script in a loop pushes out only its own. Each rank outweighs two of the next.
 func (a *applier) weighOldAttributes(v *Stored, i int) int {
 	c, previous := v.Retagged[i], &record.Change{Version: v.Version}
 	if i > 0 {
@@ -86,9 +86,9 @@ func (a *applier) weighOldAttributes(v *Stored, i int) int {
 	case c.Before == nil:
 		return 0
 	case a.findPin(v.Bucket, VersionFromPB(previous.Version), VersionFromPB(c.Version)) != nil:
-		return 5
+		return 7
 	case previous.By != c.By:
-		return 2
+		return 3
 	}
 	return 1
 }
