@@ -183,7 +183,7 @@ func refuseEndOfUndo(ctx context.Context, c *client.Client, bucket string, chang
 		return err
 	}
 	return protocol.Errorf(protocol.PreconditionFailed,
-		"the trash of bucket %s has %s; with the trash off, they can only be undeleted one by one, and the next overwrite, delete or change of tags ends `ashlar undo` and restores from it for good; to turn it off anyway, add --accept-no-undo",
+		"the trash of bucket %s has %s; with the trash off, its objects can only be undeleted one by one, and the next overwrite, delete or change of tags ends `ashlar undo` and restores from it for good; to turn it off anyway, add --accept-no-undo",
 		bucket, text.Count(uint64(used.Trash.Objects), "object"))
 }
 
