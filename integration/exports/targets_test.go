@@ -61,6 +61,7 @@ func (s *shell) checkTarget(target, remote string) {
 	s.run("rclone copyto -I copy/film " + remote + "/photos/film; rclone deletefile " + remote + "/photos/hill.jpg")
 	s.expect(7, "ashlar export verify "+target, "photos/film", "photos/hill.jpg", " 2 missing or damaged")
 	s.expect(10, "ashlar import "+target+" photos --into damaged", `photos/film" .* is damaged`, `photos/hill.jpg" is missing`)
+	s.run("ashlar import --forget damaged") // An unfinished bucket would not be exported.
 	s.run("ashlar export --verify 100 "+target+" --bucket photos; ashlar export verify "+target, "sent again")
 	s.run("ashlar mv photos/film photos/moved; ashlar export --bucket photos "+target+"; ashlar export verify "+target, "sent 0 files.* copied . within")
 }
