@@ -116,7 +116,7 @@ func TestImportOfEncrypted(t *testing.T) {
 		return r.URL.Query().Has("encryption")
 	})
 	w.run(s3.Import{}, s3.ImportProgress{}, "--allow-unencrypted")
-	to.must(404, "HEAD", "/sealed/a", "")
+	to.must(503, "HEAD", "/sealed/a", "") // The first copy is unfinished.
 	w.fault.Store(nil)
 	w.run(s3.Import{AllowUnencrypted: true}, s3.ImportProgress{Copied: 1}, "this cluster does not")
 
