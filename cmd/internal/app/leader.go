@@ -81,6 +81,11 @@ func confirmLeader(ctx context.Context, c *admin.Client, addr string) error {
 	case err == nil && h.Leader != h.Server:
 		return protocol.Errorf(protocol.NotLeader, "metaserver %s no longer leads", h.Server)
 	}
+	// The winner of an election names itself a moment before it serves linearizable reads. This is the cheapest of them.
+	_, err = c.ListTokens(ctx, addr)
+	if protocol.KindOf(err) == protocol.NotLeader {
+		return err
+	}
 	return nil // The command's own request explains a refusal better.
 }
 

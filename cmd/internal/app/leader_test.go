@@ -46,6 +46,26 @@ func TestTheSuccessorOfAHungLeaderIsFound(t *testing.T) {
 	}
 }
 
+func TestANewLeaderIsUsedOnlyWhenItServesReads(t *testing.T) {
+	t.Parallel()
+	var reads atomic.Int32
+	leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == admin.PathTokenList && reads.Add(1) == 1 {
+			w.WriteHeader(protocol.NotLeader.HTTPStatus())
+			_ = json.NewEncoder(w).Encode(map[string]string{"kind": protocol.NotLeader.String()})
+			return
+		}
+		_ = json.NewEncoder(w).Encode(admin.Hello{Server: "first", Leader: "first", LeaderAdmin: r.Host})
+	}))
+	defer leader.Close()
+	c := admin.NewClient(protocol.ID{})
+	defer c.Close()
+	_, err := new(App).awaitLeaderAdmin(t.Context(), c, leader.Listener.Addr().String())
+	if err != nil || reads.Load() != 2 {
+		t.Errorf("the leader has refused the first of %d reads, and the error is %v", reads.Load(), err)
+	}
+}
+
 func TestAHungLeaderLeavesNoDoubtOfTheOutcome(t *testing.T) {
 	t.Parallel()
 	hung := listenWithoutAnswer(t)
