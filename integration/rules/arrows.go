@@ -145,7 +145,7 @@ var rooms = []room{
 	{program + "console/cluster", inConsole("metaserver", "metaserver/api/survival", "metaserver/dispatch/health", "metaserver/state", program+"recovery/giveup", program+"copy/replicate")},
 	{program + "console/explain", inConsole("metaserver/api", "metaserver/api/survival", program+"report/blockmap")},
 	{program + "console/identity", inConsole(program + "setup/identitysetting")},
-	{program + "console/keys", inConsole(program+"setup/apply", program+"app/literal")},
+	{program + "console/keys", inConsole(program+"setup/apply", program+"setup/identitysetting", program+"app/literal")},
 	{program + "console/load", inConsole(program + "setup/identitysetting")},
 	{program + "console/overview", inConsole()},
 	{program + "console/consoletest", withSDK("integration/oidctest", "integration/wait", program+"console/...")},
